@@ -50,7 +50,7 @@ type Embedded struct {
 // The error is [ErrFolderInUse], syscall.EADDRINUSE if the port is taken, or a description of what is wrong with the options or the data.
 // After an error, nothing is left open.
 func Start(ctx context.Context, o Options) (*Embedded, error) {
-	node, err := open(ctx, o)
+	node, err := openNode(ctx, o)
 	if locked, ok := errors.AsType[*server.LockedError](err); ok {
 		return nil, fmt.Errorf("start broker: %w: %s, by process %d", ErrFolderInUse, locked.Dir, locked.PID)
 	}
@@ -62,7 +62,7 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	go func() { // Close waits for this goroutine
 		defer close(b.done)
 		defer stop()
-		b.err = run(running, node, o)
+		b.err = runNode(running, node, o)
 	}()
 	if len(o.Join) == 0 {
 		return b, nil
@@ -74,14 +74,14 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	return b, nil
 }
 
-// run runs a node until it stops, and closes it. A node that stops to install a snapshot or to take part in a takeover is reopened.
-func run(ctx context.Context, node *server.Server, o Options) error {
+// runNode runs a node until it stops, and closes it. A node that stops to install a snapshot or to take part in a takeover is reopened.
+func runNode(ctx context.Context, node *server.Server, o Options) error {
 	for {
 		again, err := node.CloseAfter(node.Run(ctx))
 		if !again {
 			return err
 		}
-		if node, err = open(ctx, o); ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+		if node, err = openNode(ctx, o); ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
 			return nil
 		} else if err != nil {
 			return err
@@ -89,8 +89,8 @@ func run(ctx context.Context, node *server.Server, o Options) error {
 	}
 }
 
-// open validates the options, listens on o.Addr and opens the server's data folder.
-func open(ctx context.Context, o Options) (*server.Server, error) {
+// openNode validates the options, listens on o.Addr and opens the server's data folder.
+func openNode(ctx context.Context, o Options) (*server.Server, error) {
 	if o.Dir == "" {
 		return nil, errors.New("a data folder is needed (Options.Dir)")
 	}

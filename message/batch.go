@@ -35,31 +35,31 @@ func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	}
 	b := r.rest
 	if len(b) < batchMemberOverhead {
-		return r.fail("available bytes", int64(len(b)), batchMemberOverhead, ErrShort)
+		return r.stopWithFormatError("available bytes", int64(len(b)), batchMemberOverhead, ErrShort)
 	}
 	size := int64(int32(binary.BigEndian.Uint32(b)))
 	if size < batchMemberOverhead {
-		return r.fail("size", size, batchMemberOverhead, ErrMalformed)
+		return r.stopWithFormatError("size", size, batchMemberOverhead, ErrMalformed)
 	}
 	if size > int64(len(b)) {
-		return r.fail("size", size, int64(len(b)), ErrShort)
+		return r.stopWithFormatError("size", size, int64(len(b)), ErrShort)
 	}
 	b, r.rest = b[:size:size], b[size:]
 	flag = int32(binary.BigEndian.Uint32(b[12:]))
 	n := int64(int32(binary.BigEndian.Uint32(b[16:])))
 	if n < 0 || n > size-batchMemberOverhead {
-		return r.fail("body length", n, size-batchMemberOverhead, ErrMalformed)
+		return r.stopWithFormatError("body length", n, size-batchMemberOverhead, ErrMalformed)
 	}
 	body, b = b[20:20+n:20+n], b[20+n:]
 	n, props = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
 	if n != int64(len(props)) && (n != longPropertiesMarker || len(props) <= MaxProperties) {
-		return r.fail("properties length", n, int64(len(props)), ErrMalformed)
+		return r.stopWithFormatError("properties length", n, int64(len(props)), ErrMalformed)
 	}
 	r.count++
 	return flag, body, props, true
 }
 
-func (r *BatchReader) fail(field string, actual, limit int64, kind error) (int32, []byte, []byte, bool) {
+func (r *BatchReader) stopWithFormatError(field string, actual, limit int64, kind error) (int32, []byte, []byte, bool) {
 	r.err = &FormatError{What: "batch member", Field: field, Actual: actual, Limit: limit, Kind: kind}
 	return 0, nil, nil, false
 }

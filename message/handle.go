@@ -17,14 +17,14 @@ type RecallHandle struct {
 }
 
 const (
-	handleVersion   = "v1"
-	minHandleFields = 5
+	recallHandleVersion   = "v1"
+	minRecallHandleFields = 5
 )
 
 // AppendRecallHandle appends the text form of a handle. at is the record's log position, or negative if that is unknown.
 func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key []byte, at Position) []byte {
 	var buf [512]byte
-	b := append(append(buf[:0], handleVersion+" "...), topic...)
+	b := append(append(buf[:0], recallHandleVersion+" "...), topic...)
 	b = append(append(append(b, ' '), broker...), ' ')
 	b = append(strconv.AppendInt(b, due, 10), ' ')
 	b = append(b, key...)
@@ -34,26 +34,26 @@ func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key 
 	return base64.URLEncoding.AppendEncode(dst, b)
 }
 
-var errInvalidHandle = errors.New("it is not what the answer to a send had")
+var errInvalidRecallHandle = errors.New("it is not what the answer to a send had")
 
 // ParseRecallHandle parses the text form of a MetaQ or RocketMQ handle.
 func ParseRecallHandle(text string) (h RecallHandle, err error) {
 	raw, err := base64.URLEncoding.DecodeString(text)
 	if err != nil {
-		return h, errInvalidHandle
+		return h, errInvalidRecallHandle
 	}
 	words := strings.Split(string(raw), " ")
-	if len(words) < minHandleFields || words[0] != handleVersion || words[1] == "" || words[4] == "" {
-		return h, errInvalidHandle
+	if len(words) < minRecallHandleFields || words[0] != recallHandleVersion || words[1] == "" || words[4] == "" {
+		return h, errInvalidRecallHandle
 	}
 	h = RecallHandle{Topic: words[1], Broker: words[2], Key: words[4], Position: -1}
 	if h.Due, err = strconv.ParseInt(words[3], 10, 64); err != nil {
-		return h, errInvalidHandle
+		return h, errInvalidRecallHandle
 	}
-	if len(words) > minHandleFields {
-		at, err := strconv.ParseInt(words[minHandleFields], 10, 64)
+	if len(words) > minRecallHandleFields {
+		at, err := strconv.ParseInt(words[minRecallHandleFields], 10, 64)
 		if err != nil || at < 0 {
-			return h, errInvalidHandle
+			return h, errInvalidRecallHandle
 		}
 		h.Position = Position(at)
 	}

@@ -37,55 +37,55 @@ func AppendOffsetID(dst []byte, host netip.AddrPort, p Position) []byte {
 // ParseOffsetID parses an ID made by [AppendOffsetID], in upper or lower case. The error is a [*FormatError].
 func ParseOffsetID(s string) (netip.AddrPort, Position, error) {
 	if len(s) != offsetIDLenV4 && len(s) != offsetIDLenV6 {
-		return netip.AddrPort{}, 0, idError("characters", int64(len(s)), offsetIDLenV4)
+		return netip.AddrPort{}, 0, offsetIDError("characters", int64(len(s)), offsetIDLenV4)
 	}
 	b, err := hex.DecodeString(s)
 	if err != nil {
-		return netip.AddrPort{}, 0, idError("hex digits", 0, int64(len(s)))
+		return netip.AddrPort{}, 0, offsetIDError("hex digits", 0, int64(len(s)))
 	}
 	host, rest, err := parseHost(b, len(s) == offsetIDLenV6)
 	if err != nil {
-		return netip.AddrPort{}, 0, idError("port", int64(binary.BigEndian.Uint32(b[len(b)-12:])), math.MaxUint16)
+		return netip.AddrPort{}, 0, offsetIDError("port", int64(binary.BigEndian.Uint32(b[len(b)-12:])), math.MaxUint16)
 	}
 	p := int64(binary.BigEndian.Uint64(rest))
 	if p < 0 {
-		return netip.AddrPort{}, 0, idError("position", p, math.MaxInt64)
+		return netip.AddrPort{}, 0, offsetIDError("position", p, math.MaxInt64)
 	}
 	return host, Position(p), nil
 }
 
-func idError(field string, actual, limit int64) error {
+func offsetIDError(field string, actual, limit int64) error {
 	return &FormatError{What: "offset id", Field: field, Actual: actual, Limit: limit, Kind: ErrMalformed}
 }
 
 // A keySource generates unique keys in RocketMQ's layout: address, process ID, class loader hash, milliseconds since the start of the month
 // (local time), counter. Tools use only the time, to find a message. The address and the hash are random here, because containers often
 // have the same addresses and process IDs.
-type keySource struct {
+type uniqueKeyGenerator struct {
 	last  atomic.Uint64 // stamp of the newest key: (ms since 1970) << 16 | counter
-	month atomic.Pointer[month]
+	month atomic.Pointer[calendarMonth]
 	host  [4]byte
 	pid   uint16
 	salt  uint32
 }
 
 // A month is a calendar month in local time. The time in a key is relative to the start of its month.
-type month struct {
+type calendarMonth struct {
 	start, end uint64 // ms since 1970
 	number     uint32 // added to the salt, so that keys of different months differ
 }
 
-var processKeys = newKeySource()
+var globalKeyGenerator = newUniqueKeyGenerator()
 
-func newKeySource() *keySource {
+func newUniqueKeyGenerator() *uniqueKeyGenerator {
 	var b [8]byte
 	rand.Read(b[:]) // never fails: crypto/rand ends the process instead
-	return &keySource{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
+	return &uniqueKeyGenerator{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// next reserves n consecutive stamps (time and counter) and returns the first. Stamps never repeat: if the clock stops or goes back, they
+// reserveStamps reserves n consecutive stamps (time and counter) and returns the first. Stamps never repeat: if the clock stops or goes back, they
 // run ahead of the clock.
-func (k *keySource) next(nowMs, n uint64) uint64 {
+func (k *uniqueKeyGenerator) reserveStamps(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
 		v := max(last+1, nowMs<<16)
@@ -96,13 +96,13 @@ func (k *keySource) next(nowMs, n uint64) uint64 {
 }
 
 // monthOf returns the month that contains a time in ms since 1970. The last result is cached.
-func (k *keySource) monthOf(ms uint64) *month {
+func (k *uniqueKeyGenerator) monthOf(ms uint64) *calendarMonth {
 	if m := k.month.Load(); m != nil && ms >= m.start && ms < m.end {
 		return m
 	}
 	t := time.UnixMilli(int64(ms))
 	y, mon, _ := t.Date()
-	m := &month{
+	m := &calendarMonth{
 		start:  uint64(time.Date(y, mon, 1, 0, 0, 0, 0, t.Location()).UnixMilli()),
 		end:    uint64(time.Date(y, mon+1, 1, 0, 0, 0, 0, t.Location()).UnixMilli()),
 		number: uint32(y)*12 + uint32(mon),
@@ -111,12 +111,12 @@ func (k *keySource) monthOf(ms uint64) *month {
 	return m
 }
 
-func (k *keySource) append(dst []byte, now time.Time) []byte {
-	return k.format(dst, k.next(uint64(now.UnixMilli()), 1))
+func (k *uniqueKeyGenerator) appendNewKey(dst []byte, now time.Time) []byte {
+	return k.appendKeyForStamp(dst, k.reserveStamps(uint64(now.UnixMilli()), 1))
 }
 
-// format appends the key for the stamp v, in hex.
-func (k *keySource) format(dst []byte, v uint64) []byte {
+// appendKeyForStamp appends the key for the stamp v, in hex.
+func (k *uniqueKeyGenerator) appendKeyForStamp(dst []byte, v uint64) []byte {
 	ms := v >> 16
 	m := k.monthOf(ms)
 	var b [uniqueKeySize]byte
@@ -130,7 +130,7 @@ func (k *keySource) format(dst []byte, v uint64) []byte {
 
 // AppendUniqueKey appends a new unique message ID of 32 upper-case hex digits. Keys of one process never repeat, even if its clock goes
 // back.
-func AppendUniqueKey(dst []byte) []byte { return processKeys.append(dst, time.Now()) }
+func AppendUniqueKey(dst []byte) []byte { return globalKeyGenerator.appendNewKey(dst, time.Now()) }
 
 // NewUniqueKey returns a new unique message ID; see [AppendUniqueKey].
 func NewUniqueKey() string {
@@ -150,13 +150,13 @@ func (s *KeySequence) Append(dst []byte) []byte {
 	const reserved = 64
 	fresh := s.next == s.end
 	if fresh {
-		s.next = processKeys.next(uint64(time.Now().UnixMilli()), reserved)
+		s.next = globalKeyGenerator.reserveStamps(uint64(time.Now().UnixMilli()), reserved)
 		s.end = s.next + reserved
 	}
 	v := s.next
 	s.next++
 	if fresh || v%256 == 0 { // otherwise only the last two digits change
-		processKeys.format(s.last[:0], v)
+		globalKeyGenerator.appendKeyForStamp(s.last[:0], v)
 	}
 	return append(append(dst, s.last[:len(s.last)-2]...), upperHex[v>>4&15], upperHex[v&15])
 }

@@ -243,9 +243,9 @@ func FuzzParseOffsetID(f *testing.F) {
 }
 
 func TestUniqueKeyLayout(t *testing.T) {
-	k := newKeySource()
+	k := newUniqueKeyGenerator()
 	now := time.Date(2026, 11, 30, 21, 5, 6, 7e6, time.Local)
-	key := string(k.append(nil, now))
+	key := string(k.appendNewKey(nil, now))
 	require.Regexp(t, "^[0-9A-F]{32}$", key)
 	b := unhex(t, key)
 	require.Equal(t, uint16(os.Getpid()), binary.BigEndian.Uint16(b[4:]))
@@ -254,11 +254,11 @@ func TestUniqueKeyLayout(t *testing.T) {
 }
 
 func TestUniqueKeysNeverRepeat(t *testing.T) {
-	k := newKeySource()
+	k := newUniqueKeyGenerator()
 	seen := map[string]bool{}
 	add := func(now time.Time, n int) {
 		for range n {
-			key := string(k.append(nil, now))
+			key := string(k.appendNewKey(nil, now))
 			require.False(t, seen[key])
 			seen[key] = true
 		}
@@ -279,7 +279,7 @@ func TestASequenceMakesKeysThatNobodyElseGets(t *testing.T) {
 			require.False(t, seen[key], key)
 			seen[key] = true
 		}
-		require.Equal(t, processKeys.format(nil, a.next-1)[:30], a.last[:30])
+		require.Equal(t, globalKeyGenerator.appendKeyForStamp(nil, a.next-1)[:30], a.last[:30])
 	}
 }
 

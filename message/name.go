@@ -32,12 +32,12 @@ const (
 	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"
 	TopicBenchmark        = "BenchmarkTest"
 	topicCheckpoint       = "CHECKPOINT_TOPIC"
-	topicRocksHalf        = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
-	topicRocksHalfOp      = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
+	topicRocksDBHalf      = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
+	topicRocksDBHalfOp    = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
 )
 
-// allowedInName is true for each byte that is allowed in a topic or group name.
-var allowedInName = func() (t [256]bool) {
+// bytesAllowedInName is true for each byte that is allowed in a topic or group name.
+var bytesAllowedInName = func() (t [256]bool) {
 	for _, c := range []byte("%|_-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") {
 		t[c] = true
 	}
@@ -51,14 +51,14 @@ func ValidTopic(name string) error {
 	if strings.HasPrefix(name, RetryPrefix) || strings.HasPrefix(name, DLQPrefix) {
 		limit = MaxLongTopic
 	}
-	return validName("topic", name, limit)
+	return validateName("topic", name, limit)
 }
 
 // ValidGroup checks the name of a producer or consumer group: 1 to 120 letters, digits or the characters % | _ -. The error is a
 // [*NameError].
-func ValidGroup(name string) error { return validName("group", name, MaxGroup) }
+func ValidGroup(name string) error { return validateName("group", name, MaxGroup) }
 
-func validName(kind, name string, limit int) error {
+func validateName(kind, name string, limit int) error {
 	if strings.TrimSpace(name) == "" {
 		return &NameError{Kind: kind, Name: name, Why: "is blank"}
 	}
@@ -66,7 +66,7 @@ func validName(kind, name string, limit int) error {
 		return &NameError{Kind: kind, Name: name, Why: "is too long", Limit: limit}
 	}
 	for i := range len(name) {
-		if !allowedInName[name[i]] {
+		if !bytesAllowedInName[name[i]] {
 			return &NameError{Kind: kind, Name: name, Why: "has a character other than % | _ - letters and digits"}
 		}
 	}
@@ -105,7 +105,7 @@ func GroupOfRetryTopic(topic string) (group string, ok bool) {
 func IsSystemTopic(topic string) bool {
 	switch topic {
 	case TopicAutoCreate, TopicSchedule, TopicBenchmark, TopicHalf, TopicTrace, TopicHalfOp, TopicTransactionStale,
-		TopicSelfTest, TopicOffsetMoved, topicCheckpoint, topicRocksHalf, topicRocksHalfOp:
+		TopicSelfTest, TopicOffsetMoved, topicCheckpoint, topicRocksDBHalf, topicRocksDBHalfOp:
 		return true
 	}
 	return strings.HasPrefix(topic, SystemTopicPrefix)

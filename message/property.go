@@ -9,8 +9,8 @@ import (
 // Separators in a properties string, which is a sequence of entries: name, 0x01, value, 0x02. The last 0x02 may be missing. If a name
 // occurs twice, the later entry wins, as in Java clients. Entries without a name, a value or a 0x01 are ignored.
 const (
-	nameEnd  = 0x01
-	valueEnd = 0x02
+	propertyNameEnd  = 0x01
+	propertyValueEnd = 0x02
 )
 
 // MaxProperties is the largest size of a properties string, in bytes: its length
@@ -96,14 +96,14 @@ func Property(props []byte, name string) (value []byte, ok bool) {
 		return nil, false
 	}
 	for len(props) > n+1 {
-		end := bytes.IndexByte(props, valueEnd)
+		end := bytes.IndexByte(props, propertyValueEnd)
 		entry := props
 		if end >= 0 {
 			entry, props = props[:end], props[end+1:]
 		} else {
 			props = nil
 		}
-		if len(entry) > n+1 && entry[n] == nameEnd && string(entry[:n]) == name {
+		if len(entry) > n+1 && entry[n] == propertyNameEnd && string(entry[:n]) == name {
 			value, ok = entry[n+1:], true
 		}
 	}
@@ -115,12 +115,12 @@ func Properties(props []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for len(props) > 0 {
 			entry := props
-			if end := bytes.IndexByte(props, valueEnd); end >= 0 {
+			if end := bytes.IndexByte(props, propertyValueEnd); end >= 0 {
 				entry, props = props[:end], props[end+1:]
 			} else {
 				props = nil
 			}
-			sep := bytes.IndexByte(entry, nameEnd)
+			sep := bytes.IndexByte(entry, propertyNameEnd)
 			if sep <= 0 || sep == len(entry)-1 {
 				continue
 			}
@@ -143,13 +143,13 @@ func AppendPropertyAt[V string | []byte](dst []byte, start int, name string, val
 	if len(value) == 0 || name == "" {
 		return dst
 	}
-	if len(dst) > start && dst[len(dst)-1] != valueEnd {
-		dst = append(dst, valueEnd)
+	if len(dst) > start && dst[len(dst)-1] != propertyValueEnd {
+		dst = append(dst, propertyValueEnd)
 	}
 	dst = append(dst, name...)
-	dst = append(dst, nameEnd)
+	dst = append(dst, propertyNameEnd)
 	dst = append(dst, value...)
-	return append(dst, valueEnd)
+	return append(dst, propertyValueEnd)
 }
 
 // ValidProperty reports whether name and value can be stored as a property: both are non-empty and contain neither 0x01 nor 0x02.
@@ -159,7 +159,7 @@ func ValidProperty(name, value string) bool {
 
 func hasSeparator(s string) bool {
 	for i := range len(s) {
-		if s[i] == nameEnd || s[i] == valueEnd {
+		if s[i] == propertyNameEnd || s[i] == propertyValueEnd {
 			return true
 		}
 	}
@@ -172,7 +172,7 @@ func AppendWithout(dst, props []byte, names ...string) []byte {
 	keptFrom := 0 // start of the entries that are kept but not yet appended
 	for at := 0; at < len(props); {
 		next := len(props)
-		if end := bytes.IndexByte(props[at:], valueEnd); end >= 0 {
+		if end := bytes.IndexByte(props[at:], propertyValueEnd); end >= 0 {
 			next = at + end + 1
 		}
 		if hasAnyName(props[at:next], names) {
@@ -187,7 +187,7 @@ func AppendWithout(dst, props []byte, names ...string) []byte {
 // hasAnyName reports whether a property entry has one of the names.
 func hasAnyName(entry []byte, names []string) bool {
 	for _, name := range names {
-		if len(entry) > len(name) && entry[len(name)] == nameEnd && string(entry[:len(name)]) == name {
+		if len(entry) > len(name) && entry[len(name)] == propertyNameEnd && string(entry[:len(name)]) == name {
 			return true
 		}
 	}

@@ -31,17 +31,17 @@ const (
 
 const (
 	// Byte offsets (…At) and sizes of the parts of an encoded record.
-	crcAt          = 8
-	sysFlagAt      = 36
-	bornHostAt     = 48
-	fixedSize      = 91 // size of a V1 record with two IPv4 hosts, without body, topic and properties
-	lengthsSize    = 7  // the part of fixedSize that has the lengths of body, topic and properties
-	ipv6ExtraBytes = 12 // additional bytes of an IPv6 address over an IPv4 address
-	ipv6HostFlags  = FlagBornHostV6 | FlagStoreHostV6
-	maxTopicV1     = 127
-	storeTimeAtV4  = 56 // offset of the store time if the born host is IPv4
-	storeTimeAtV6  = 68 // offset of the store time if the born host is IPv6
-	minHeadBytes   = 8  // size of the first two fields: total size and magic
+	bodyCRCOffset       = 8
+	sysFlagOffset       = 36
+	bornHostOffset      = 48
+	minRecordSize       = 91 // size of a V1 record with two IPv4 hosts, without body, topic and properties
+	lengthFieldsSize    = 7  // the part of minRecordSize that has the lengths of body, topic and properties
+	ipv6ExtraBytes      = 12 // additional bytes of an IPv6 address over an IPv4 address
+	ipv6HostFlags       = FlagBornHostV6 | FlagStoreHostV6
+	maxTopicLengthV1    = 127
+	storeTimeOffsetIPv4 = 56 // offset of the store time if the born host is IPv4
+	storeTimeOffsetIPv6 = 68 // offset of the store time if the born host is IPv6
+	sizeAndMagicBytes   = 8  // size of the first two fields: total size and magic
 )
 
 // A Record is a stored message. In a parsed record, the slices alias the parsed bytes.
@@ -104,7 +104,7 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		sysFlag |= FlagStoreHostV6
 	}
 	magic := uint32(MagicV1)
-	if len(r.Topic) > maxTopicV1 {
+	if len(r.Topic) > maxTopicLengthV1 {
 		magic = MagicV2
 	}
 	be := binary.BigEndian
@@ -171,10 +171,10 @@ func bodyCRC(body []byte) uint32 { return crc32.ChecksumIEEE(body) & 0x7FFFFFFF 
 
 // StoreTimeAt returns the byte offset of the store time in an encoded record. The offset depends on whether the born host is IPv4 or IPv6.
 func StoreTimeAt(rec []byte) int {
-	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
-		return storeTimeAtV6
+	if rec[sysFlagOffset+3]&FlagBornHostV6 != 0 {
+		return storeTimeOffsetIPv6
 	}
-	return storeTimeAtV4
+	return storeTimeOffsetIPv4
 }
 
 // Patch writes the queue offset, log position and store time into an encoded record. They are known only when the record is appended to the
@@ -188,16 +188,16 @@ func Patch(rec []byte, offset QueueOffset, pos Position, storeTime int64) {
 // RecordSize returns the size of the record at the start of b. It reads only the first eight bytes, which is enough to step through records
 // that are known to be complete. The error is a [*FormatError].
 func RecordSize(b []byte) (int, error) {
-	if len(b) < minHeadBytes {
-		return 0, &FormatError{What: "record", Field: "available bytes", Actual: int64(len(b)), Limit: minHeadBytes, Kind: ErrShort}
+	if len(b) < sizeAndMagicBytes {
+		return 0, &FormatError{What: "record", Field: "available bytes", Actual: int64(len(b)), Limit: sizeAndMagicBytes, Kind: ErrShort}
 	}
 	magic := binary.BigEndian.Uint32(b[4:])
 	if magic != MagicV1 && magic != MagicV2 {
 		return 0, &FormatError{What: "record", Field: "magic", Actual: int64(magic), Limit: MagicV2, Kind: ErrMalformed}
 	}
 	size := int32(binary.BigEndian.Uint32(b))
-	if size < fixedSize {
-		return 0, &FormatError{What: "record", Field: "total size", Actual: int64(size), Limit: fixedSize, Kind: ErrMalformed}
+	if size < minRecordSize {
+		return 0, &FormatError{What: "record", Field: "total size", Actual: int64(size), Limit: minRecordSize, Kind: ErrMalformed}
 	}
 	if int(size) > len(b) {
 		return 0, &FormatError{What: "record", Field: "total size", Actual: int64(size), Limit: int64(len(b)), Kind: ErrShort}
@@ -213,11 +213,11 @@ func (r *Record) Parse(b []byte) (n int, err error) {
 	}
 	b = b[:n:n]
 	be := binary.BigEndian
-	r.BodyCRC = be.Uint32(b[crcAt:])
+	r.BodyCRC = be.Uint32(b[bodyCRCOffset:])
 	r.Flag = int32(be.Uint32(b[16:]))
 	r.Position = Position(be.Uint64(b[RecordPositionAt:]))
 	r.BornTime = int64(be.Uint64(b[40:]))
-	rest := b[bornHostAt:]
+	rest := b[bornHostOffset:]
 	if r.BornHost, rest, err = parseHost(rest, r.SysFlag&FlagBornHostV6 != 0); err != nil {
 		return 0, err
 	}
@@ -241,21 +241,21 @@ func (r *Record) ParseIndexed(b []byte) (n int, err error) {
 	be := binary.BigEndian
 	r.QueueID = int32(be.Uint32(b[12:]))
 	r.QueueOffset = QueueOffset(be.Uint64(b[RecordQueueOffsetAt:]))
-	r.SysFlag = int32(be.Uint32(b[sysFlagAt:]))
-	at := lengthsAt(b)
-	if n < at+lengthsSize {
-		return 0, &FormatError{What: "record", Field: "total size", Actual: int64(n), Limit: int64(at + lengthsSize), Kind: ErrMalformed}
+	r.SysFlag = int32(be.Uint32(b[sysFlagOffset:]))
+	at := bodyLengthOffset(b)
+	if n < at+lengthFieldsSize {
+		return 0, &FormatError{What: "record", Field: "total size", Actual: int64(n), Limit: int64(at + lengthFieldsSize), Kind: ErrMalformed}
 	}
-	return n, r.parseTail(b[at:], be.Uint32(b[4:]) == MagicV2)
+	return n, r.parseBodyTopicProperties(b[at:], be.Uint32(b[4:]) == MagicV2)
 }
 
-// lengthsAt returns the byte offset of the body length, the first of a record's three length fields.
-func lengthsAt(rec []byte) int {
-	at := fixedSize - lengthsSize
-	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
+// bodyLengthOffset returns the byte offset of the body length, the first of a record's three length fields.
+func bodyLengthOffset(rec []byte) int {
+	at := minRecordSize - lengthFieldsSize
+	if rec[sysFlagOffset+3]&FlagBornHostV6 != 0 {
 		at += ipv6ExtraBytes
 	}
-	if rec[sysFlagAt+3]&FlagStoreHostV6 != 0 {
+	if rec[sysFlagOffset+3]&FlagStoreHostV6 != 0 {
 		at += ipv6ExtraBytes
 	}
 	return at
@@ -265,7 +265,7 @@ func lengthsAt(rec []byte) int {
 // the same tail have the same topic and properties. rec must be as long as [RecordSize] says. The result is -1 if the body does not fit in
 // rec.
 func TailAt(rec []byte) int {
-	at := lengthsAt(rec) + 4
+	at := bodyLengthOffset(rec) + 4
 	if at > len(rec) {
 		return -1
 	}
@@ -276,40 +276,40 @@ func TailAt(rec []byte) int {
 	return at + int(size)
 }
 
-// parseTail decodes the length-prefixed body, topic and properties. b contains at least the four bytes of the body's length.
-func (r *Record) parseTail(b []byte, v2 bool) error {
+// parseBodyTopicProperties decodes the length-prefixed body, topic and properties. b contains at least the four bytes of the body's length.
+func (r *Record) parseBodyTopicProperties(b []byte, v2 bool) error {
 	size := int64(int32(binary.BigEndian.Uint32(b)))
 	if size < 0 || size > int64(len(b)-4) {
-		return malformed("body length", size, int64(len(b)-4))
+		return malformedRecordError("body length", size, int64(len(b)-4))
 	}
 	r.Body, b = b[4:4+size:4+size], b[4+size:]
 	if v2 {
 		if len(b) < 2 {
-			return malformed("body length", size, size-2)
+			return malformedRecordError("body length", size, size-2)
 		}
 		size, b = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
 	} else {
 		if len(b) < 1 {
-			return malformed("body length", size, size-1)
+			return malformedRecordError("body length", size, size-1)
 		}
 		size, b = int64(int8(b[0])), b[1:]
 	}
 	if size < 0 || size > int64(len(b)) {
-		return malformed("topic length", size, int64(len(b)))
+		return malformedRecordError("topic length", size, int64(len(b)))
 	}
 	r.Topic, b = b[:size:size], b[size:]
 	if len(b) < 2 {
-		return malformed("topic length", size, size-2)
+		return malformedRecordError("topic length", size, size-2)
 	}
 	size, b = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
 	if size != int64(len(b)) {
-		return malformed("properties length", size, int64(len(b)))
+		return malformedRecordError("properties length", size, int64(len(b)))
 	}
 	r.Properties = b
 	return nil
 }
 
-func malformed(field string, actual, limit int64) error {
+func malformedRecordError(field string, actual, limit int64) error {
 	return &FormatError{What: "record", Field: field, Actual: actual, Limit: limit, Kind: ErrMalformed}
 }
 
@@ -322,7 +322,7 @@ func parseHost(b []byte, v6 bool) (netip.AddrPort, []byte, error) {
 	}
 	port := binary.BigEndian.Uint32(b)
 	if port > math.MaxUint16 {
-		return netip.AddrPort{}, nil, malformed("port", int64(int32(port)), math.MaxUint16)
+		return netip.AddrPort{}, nil, malformedRecordError("port", int64(int32(port)), math.MaxUint16)
 	}
 	return netip.AddrPortFrom(a, uint16(port)), b[4:], nil
 }
@@ -330,7 +330,7 @@ func parseHost(b []byte, v6 bool) (netip.AddrPort, []byte, error) {
 // CheckBody verifies the body against its stored CRC. The error is a [*FormatError].
 func (r *Record) CheckBody() error {
 	if sum := bodyCRC(r.Body); sum != r.BodyCRC {
-		return malformed("body CRC", int64(r.BodyCRC), int64(sum))
+		return malformedRecordError("body CRC", int64(r.BodyCRC), int64(sum))
 	}
 	return nil
 }

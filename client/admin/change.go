@@ -9,20 +9,20 @@ import (
 )
 
 // allShardsHeader wraps a header, and marks the request as applying to all shards of a MetaQ cluster.
-type allShardsHeader struct{ header }
+type allShardsHeader struct{ requestHeader }
 
 func (h allShardsHeader) Encode(e *protocol.Ext) {
-	h.header.Encode(e)
+	h.requestHeader.Encode(e)
 	e.Set(protocol.FieldShard, protocol.AllShards)
 }
 
-// applyChange sends a modifying request to each of the brokers. If allShards is set, the shards of a MetaQ cluster instead get one request
+// sendChangeToBrokers sends a modifying request to each of the brokers. If allShards is set, the shards of a MetaQ cluster instead get one request
 // that changes all of them.
-func (c *Client) applyChange(ctx context.Context, what string, brokers []Broker, allShards bool, code int32, h header, body []byte) error {
+func (c *Client) sendChangeToBrokers(ctx context.Context, what string, brokers []Broker, allShards bool, code int32, h requestHeader, body []byte) error {
 	clusterDone := false
 	for _, b := range brokers {
 		brokerHeader := h
-		if _, shard := c.locate(b.Addr); shard && allShards {
+		if _, shard := c.currentAddr(b.Addr); shard && allShards {
 			if clusterDone {
 				continue
 			}
@@ -32,13 +32,13 @@ func (c *Client) applyChange(ctx context.Context, what string, brokers []Broker,
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", what, b.Name, err)
 		}
-		c.reportNotice(answer)
+		c.reportServerNotice(answer)
 	}
 	return nil
 }
 
-// reportNotice passes the notice in a response to Options.Note.
-func (c *Client) reportNotice(answer *protocol.Command) {
+// reportServerNotice passes the notice in a response to Options.Note.
+func (c *Client) reportServerNotice(answer *protocol.Command) {
 	if note, ok := answer.Ext.Get(protocol.FieldRemark); ok && c.o.Note != nil {
 		c.o.Note(string(note))
 	}
@@ -47,5 +47,5 @@ func (c *Client) reportNotice(answer *protocol.Command) {
 // Shards lists the brokers that are shards of a MetaQ cluster. The list is empty for a single server and for Apache RocketMQ.
 func (c *Client) Shards(ctx context.Context) ([]Broker, error) {
 	brokers, err := c.Brokers(ctx)
-	return slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool { _, shard := c.locate(b.Addr); return !shard }), err
+	return slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool { _, shard := c.currentAddr(b.Addr); return !shard }), err
 }

@@ -49,7 +49,7 @@ type Client struct {
 
 	mu            sync.Mutex
 	conns         map[string]*remoting.Client
-	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retire
+	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retireConn
 	currentServer string                      // the entry of servers that is currently used as the name server
 	brokers       []Broker                    // cached broker list; nil before the first fetch, or if any broker is replicated
 	brokerNames   map[string]string           // names of replicated brokers, by every address at which they were seen
@@ -79,7 +79,7 @@ func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	var problems []error
 	for _, server := range c.servers {
 		c.currentServer = server
-		_, err := c.conn(ctx, server)
+		_, err := c.connTo(ctx, server)
 		if err == nil {
 			return c, nil
 		}
@@ -122,10 +122,10 @@ func closeAndWait(conn *remoting.Client) {
 	<-conn.Done()
 }
 
-// retire stops using the connection to addr after a timeout, so that the next request dials again. The host name may resolve to another
+// retireConn stops using the connection to addr after a timeout, so that the next request dials again. The host name may resolve to another
 // machine by now, and TCP needs minutes to notice a dead peer. Other requests may still get their responses, so the retired connection is
 // closed only when its successor is retired too.
-func (c *Client) retire(addr string) {
+func (c *Client) retireConn(addr string) {
 	c.mu.Lock()
 	silent, older := c.conns[addr], c.retired[addr]
 	if silent != nil {
@@ -138,12 +138,12 @@ func (c *Client) retire(addr string) {
 	}
 }
 
-// conn returns the connection to a server, and dials if there is none. It does not hold the lock while dialing.
-func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error) {
+// connTo returns the connection to a server, and dials if there is none. It does not hold the lock while dialing.
+func (c *Client) connTo(ctx context.Context, addr string) (*remoting.Client, error) {
 	if known, err := c.loadOrStoreConn(addr, nil); known != nil || err != nil {
 		return known, err
 	}
-	dialed, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxFrame, TLS: c.o.TLS, Dial: c.o.Dial})
+	dialed, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxResponseBytes, TLS: c.o.TLS, Dial: c.o.Dial})
 	if err != nil {
 		return nil, err
 	}
@@ -169,11 +169,11 @@ func (c *Client) loadOrStoreConn(addr string, dialed *remoting.Client) (*remotin
 	return dialed, nil
 }
 
-// maxFrame is the size limit of a response. It is large because a pull may ask for many messages.
-const maxFrame = 64 << 20
+// maxResponseBytes is the size limit of a response. It is large because a pull may ask for many messages.
+const maxResponseBytes = 64 << 20
 
-// header is a typed request header.
-type header interface{ Encode(e *protocol.Ext) }
+// requestHeader is a typed request header.
+type requestHeader interface{ Encode(e *protocol.Ext) }
 
 // noHeader is the header of requests that have no header fields.
 type noHeader struct{}
@@ -181,30 +181,30 @@ type noHeader struct{}
 func (noHeader) Encode(*protocol.Ext) {}
 
 // call sends a request and returns the response. A response code other than SUCCESS or one of acceptedCodes is returned as an *Error.
-func (c *Client) call(ctx context.Context, addr string, code int32, h header, body []byte, acceptedCodes ...int32) (*protocol.Command, error) {
+func (c *Client) call(ctx context.Context, addr string, code int32, h requestHeader, body []byte, acceptedCodes ...int32) (*protocol.Command, error) {
 	return c.callWithTimeout(ctx, c.o.Timeout, addr, code, h, body, acceptedCodes...)
 }
 
 // callWithTimeout is like call, with the given timeout for each attempt.
 func (c *Client) callWithTimeout(
-	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, acceptedCodes ...int32,
+	ctx context.Context, timeout time.Duration, addr string, code int32, h requestHeader, body []byte, acceptedCodes ...int32,
 ) (answer *protocol.Command, err error) {
 	if !isIdempotent(code) {
-		if addr, err = c.confirmLeader(ctx, addr); err != nil {
+		if addr, err = c.confirmedLeaderAddr(ctx, addr); err != nil {
 			return nil, err
 		}
 		return c.callOnce(ctx, timeout, addr, code, h, body, acceptedCodes...)
 	}
 	maybeExecuted := false // true once a failed attempt may have been executed by the server
 	err = c.withFailover(ctx, addr, func(addr string) error {
-		if _, err := c.conn(ctx, addr); err != nil {
+		if _, err := c.connTo(ctx, addr); err != nil {
 			return err
 		}
 		answer, err = c.callOnce(ctx, timeout, addr, code, h, body, acceptedCodes...)
-		if maybeExecuted && alreadyExecuted(code, answer, err) {
+		if maybeExecuted && earlierAttemptExecuted(code, answer, err) {
 			answer, err = new(protocol.Command), nil
 		}
-		maybeExecuted = maybeExecuted || detailOf(err) != protocol.DetailNoLeader
+		maybeExecuted = maybeExecuted || errorDetail(err) != protocol.DetailNoLeader
 		return err
 	})
 	return answer, err
@@ -212,23 +212,23 @@ func (c *Client) callWithTimeout(
 
 // callOnce sends a request to exactly the given address, without retries or failover.
 func (c *Client) callOnce(
-	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, acceptedCodes ...int32,
+	ctx context.Context, timeout time.Duration, addr string, code int32, h requestHeader, body []byte, acceptedCodes ...int32,
 ) (*protocol.Command, error) {
-	conn, err := c.conn(ctx, addr)
+	conn, err := c.connTo(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answer, err := conn.Call(ctx, c.command(code, h, body))
-	if err := checkAnswer(addr, code, answer, err, acceptedCodes); err != nil {
+	answer, err := conn.Call(ctx, c.newSignedRequest(code, h, body))
+	if err := responseError(addr, code, answer, err, acceptedCodes); err != nil {
 		return nil, err
 	}
 	return answer, nil
 }
 
-// command builds a signed request, with the namespace added to its topic and group names.
-func (c *Client) command(code int32, h header, body []byte) *protocol.Command {
+// newSignedRequest builds a signed request, with the namespace added to its topic and group names.
+func (c *Client) newSignedRequest(code int32, h requestHeader, body []byte) *protocol.Command {
 	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Body: body}
 	h.Encode(&cmd.Ext)
 	c.addNamespace(&cmd.Ext)
@@ -237,8 +237,8 @@ func (c *Client) command(code int32, h header, body []byte) *protocol.Command {
 	return cmd
 }
 
-// checkAnswer returns the error of a call, or an *Error if the response code is neither SUCCESS nor one of acceptedCodes.
-func checkAnswer(addr string, code int32, answer *protocol.Command, err error, acceptedCodes []int32) error {
+// responseError returns the error of a call, or an *Error if the response code is neither SUCCESS nor one of acceptedCodes.
+func responseError(addr string, code int32, answer *protocol.Command, err error, acceptedCodes []int32) error {
 	if err != nil {
 		return fmt.Errorf("ask %s for %s: %w", addr, protocol.ReqName(code), err)
 	}
@@ -249,7 +249,7 @@ func checkAnswer(addr string, code int32, answer *protocol.Command, err error, a
 }
 
 // callJSON is like call, and decodes the response's JSON body into the value that into points to.
-func (c *Client) callJSON(ctx context.Context, addr string, code int32, h header, into any) error {
+func (c *Client) callJSON(ctx context.Context, addr string, code int32, h requestHeader, into any) error {
 	answer, err := c.call(ctx, addr, code, h, nil)
 	if err != nil {
 		return err

@@ -30,8 +30,8 @@ type RunningQueue struct {
 	Locked       bool  `json:"locked"`
 }
 
-// processQueue is the state of one queue as a consumer reports it (RocketMQ's ProcessQueueInfo).
-type processQueue struct {
+// reportedQueueState is the state of one queue as a consumer reports it (RocketMQ's ProcessQueueInfo).
+type reportedQueueState struct {
 	CachedMsgCount       int64 `json:"cachedMsgCount"`
 	CommitOffset         int64 `json:"commitOffset"`
 	LastConsumeTimestamp int64 `json:"lastConsumeTimestamp"`
@@ -43,13 +43,13 @@ type processQueue struct {
 // connected or does not respond.
 func (c *Client) Running(ctx context.Context, group, clientID string, stacks bool) (Running, error) {
 	r := Running{ClientID: clientID, Queues: []RunningQueue{}}
-	info, err := c.askMember(ctx, group, clientID, stacks)
+	info, err := c.fetchRunningInfo(ctx, group, clientID, stacks)
 	if err != nil {
 		return r, err
 	}
 	r.Properties, r.Stacks = info.Properties, info.Jstack
 	if len(info.MqTable) > 0 {
-		var table map[protocol.MessageQueue]processQueue
+		var table map[protocol.MessageQueue]reportedQueueState
 		if err := protocol.ParseJSON(info.MqTable, &table); err != nil {
 			return r, fmt.Errorf("read the queues of %s: %w", clientID, err)
 		}
@@ -65,8 +65,8 @@ func (c *Client) Running(ctx context.Context, group, clientID string, stacks boo
 	return r, nil
 }
 
-// askMember requests a group member's runtime state through each broker in order, until one succeeds.
-func (c *Client) askMember(ctx context.Context, group, clientID string, stacks bool) (info protocol.ConsumerRunningInfo, err error) {
+// fetchRunningInfo requests a group member's runtime state through each broker in order, until one succeeds.
+func (c *Client) fetchRunningInfo(ctx context.Context, group, clientID string, stacks bool) (info protocol.ConsumerRunningInfo, err error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return info, err
@@ -74,7 +74,7 @@ func (c *Client) askMember(ctx context.Context, group, clientID string, stacks b
 	h := &protocol.GetConsumerRunningInfoRequest{ConsumerGroup: group, ClientId: clientID, JstackEnable: stacks}
 	for _, b := range brokers {
 		var answer *protocol.Command
-		if answer, err = c.callWithTimeout(ctx, relayTimeout(c), b.Addr, protocol.ReqGetConsumerRunningInfo, h, nil); err != nil {
+		if answer, err = c.callWithTimeout(ctx, relayedRequestTimeout(c), b.Addr, protocol.ReqGetConsumerRunningInfo, h, nil); err != nil {
 			if hasResponseCode(err, protocol.RespConsumeMsgTimeout) { // the member would time out through the other brokers too
 				break
 			}
@@ -110,7 +110,7 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 	if !slices.ContainsFunc(brokers, func(b Broker) bool { return b.Addr == addr }) && len(brokers) == 1 {
 		addr = brokers[0].Addr // the only broker advertises a different address to other clients
 	}
-	answer, err := c.callWithTimeout(ctx, relayTimeout(c), addr, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
+	answer, err := c.callWithTimeout(ctx, relayedRequestTimeout(c), addr, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
 		ConsumerGroup: group, ClientId: clientID, MsgId: id,
 	}, nil)
 	if err != nil {
@@ -123,8 +123,8 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 	return Consumed{Result: body.ConsumeResult, Remark: body.Remark, Took: body.SpentTimeMills}, nil
 }
 
-// relayTimeout returns the timeout for a request that a broker relays to a client. The broker itself waits up to 10 s for the client.
-func relayTimeout(c *Client) time.Duration { return c.o.Timeout + 10*time.Second }
+// relayedRequestTimeout returns the timeout for a request that a broker relays to a client. The broker itself waits up to 10 s for the client.
+func relayedRequestTimeout(c *Client) time.Duration { return c.o.Timeout + 10*time.Second }
 
 // Producer is a connected producer.
 type Producer struct {

@@ -32,7 +32,7 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		return known, nil
 	}
 	var info protocol.ClusterInfo
-	err := c.callJSON(ctx, anyNameServer, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
+	err := c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
 	switch {
 	case hasResponseCode(err, protocol.RespRequestCodeNotSupported):
 		self, err := c.standaloneBroker(ctx)
@@ -49,7 +49,7 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		}
 	}
 	if len(known) == 0 {
-		return nil, fmt.Errorf("no broker is registered with %s", c.nameServer())
+		return nil, fmt.Errorf("no broker is registered with %s", c.currentNameServer())
 	}
 	slices.SortFunc(known, func(a, b Broker) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name)) })
 	c.mu.Lock()
@@ -73,11 +73,11 @@ func masterAddr(addrs map[int64]string) string {
 
 // standaloneBroker describes the connected server, for the case that it is a broker and not a name server.
 func (c *Client) standaloneBroker(ctx context.Context) (Broker, error) {
-	config, err := c.Config(ctx, c.nameServer())
+	config, err := c.Config(ctx, c.currentNameServer())
 	if err != nil {
 		return Broker{}, err
 	}
-	return Broker{Cluster: config["brokerClusterName"], Name: config["brokerName"], Addr: c.nameServer()}, nil
+	return Broker{Cluster: config["brokerClusterName"], Name: config["brokerName"], Addr: c.currentNameServer()}, nil
 }
 
 // Route lists the brokers and queues of a topic.
@@ -109,7 +109,7 @@ func compareQueues(a, b Queue) int {
 // Route returns the route of a topic. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
-	err := c.callJSON(ctx, anyNameServer, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	err := c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
 	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return c.standaloneRoute(ctx, topic)
 	}
@@ -137,7 +137,7 @@ func (c *Client) standaloneRoute(ctx context.Context, topic string) (Route, erro
 	if err != nil {
 		return Route{}, err
 	}
-	config, err := c.topicConfig(ctx, c.nameServer(), topic)
+	config, err := c.fetchTopicConfig(ctx, c.currentNameServer(), topic)
 	if err != nil {
 		return Route{}, err
 	}

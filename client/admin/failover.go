@@ -11,12 +11,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// anyNameServer is a placeholder address that resolves to the name server currently in use.
-const anyNameServer = "the name server"
+// nameServerPlaceholder is a placeholder address that resolves to the name server currently in use.
+const nameServerPlaceholder = "the name server"
 
 const (
-	// failoverTimeouts is how long a request keeps retrying after its first failure, in multiples of Options.Timeout.
-	failoverTimeouts = 4
+	// failoverWindowInTimeouts is how long a request keeps retrying after its first failure, in multiples of Options.Timeout.
+	failoverWindowInTimeouts = 4
 	// failoverPause is the pause between two attempts of a request.
 	failoverPause = 100 * time.Millisecond
 )
@@ -25,28 +25,28 @@ const (
 func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr string) error) error {
 	var first time.Time
 	for tries := 1; ; tries++ {
-		at, replicated := c.locate(addr)
+		at, replicated := c.currentAddr(addr)
 		err := ask(at)
 		if ctx.Err() != nil || !c.isUnavailable(err) {
 			return err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.retire(at)
+			c.retireConn(at)
 		}
 		if tries == 1 {
 			first = time.Now()
 		}
 		var retryWindow time.Duration
 		if replicated {
-			retryWindow = failoverTimeouts * c.o.Timeout
+			retryWindow = failoverWindowInTimeouts * c.o.Timeout
 			// A node in a minority partition can refuse a new client before the client has learned that the brokers are replicated.
-		} else if detailOf(err) == protocol.DetailNoLeader {
+		} else if errorDetail(err) == protocol.DetailNoLeader {
 			retryWindow = c.o.Timeout
 		}
-		if addr == anyNameServer || replicated {
+		if addr == nameServerPlaceholder || replicated {
 			c.rotateNameServer(at)
 		}
-		if untried := addr == anyNameServer && tries < len(c.servers); !untried && time.Since(first) >= retryWindow {
+		if untried := addr == nameServerPlaceholder && tries < len(c.servers); !untried && time.Since(first) >= retryWindow {
 			return err
 		}
 		select {
@@ -54,16 +54,16 @@ func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr st
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		}
-		if addr != anyNameServer {
+		if addr != nameServerPlaceholder {
 			_, _ = c.Brokers(ctx) // refreshes the leaders' addresses; after an error, the old ones are used
 		}
 	}
 }
 
-// confirmLeader returns the address for a request that must not be repeated. For a replicated broker, it first probes with a harmless
+// confirmedLeaderAddr returns the address for a request that must not be repeated. For a replicated broker, it first probes with a harmless
 // request until a leader responds.
-func (c *Client) confirmLeader(ctx context.Context, addr string) (string, error) {
-	if _, replicated := c.locate(addr); !replicated {
+func (c *Client) confirmedLeaderAddr(ctx context.Context, addr string) (string, error) {
+	if _, replicated := c.currentAddr(addr); !replicated {
 		return addr, nil
 	}
 	err := c.withFailover(ctx, addr, func(at string) error {
@@ -77,11 +77,11 @@ func (c *Client) confirmLeader(ctx context.Context, addr string) (string, error)
 	return addr, err
 }
 
-// locate returns the current address of the server once seen at addr, and whether that server belongs to a replicated cluster.
-func (c *Client) locate(addr string) (at string, replicated bool) {
+// currentAddr returns the current address of the server once seen at addr, and whether that server belongs to a replicated cluster.
+func (c *Client) currentAddr(addr string) (at string, replicated bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if addr == anyNameServer {
+	if addr == nameServerPlaceholder {
 		return c.currentServer, len(c.leaderAddrs) > 0
 	}
 	if name, ok := c.brokerNames[addr]; ok {
@@ -90,8 +90,8 @@ func (c *Client) locate(addr string) (at string, replicated bool) {
 	return addr, false
 }
 
-func (c *Client) nameServer() string {
-	at, _ := c.locate(anyNameServer)
+func (c *Client) currentNameServer() string {
+	at, _ := c.currentAddr(nameServerPlaceholder)
 	return at
 }
 
@@ -133,8 +133,8 @@ func (c *Client) isUnavailable(err error) bool {
 	return err != nil && c.conns != nil
 }
 
-// detailOf returns the protocol.FieldDetail of an error response, or "".
-func detailOf(err error) string {
+// errorDetail returns the protocol.FieldDetail of an error response, or "".
+func errorDetail(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.detail
 	}
@@ -151,7 +151,7 @@ func isIdempotent(code int32) bool {
 	return true
 }
 
-// alreadyExecuted reports whether the result of a retry shows that an earlier attempt of the request was executed.
-func alreadyExecuted(code int32, answer *protocol.Command, err error) bool {
-	return detailOf(err) == protocol.DetailRecalled || err == nil && code == protocol.ReqDeleteOffsets && answer.Code == protocol.RespQueryNotFound
+// earlierAttemptExecuted reports whether the result of a retry shows that an earlier attempt of the request was executed.
+func earlierAttemptExecuted(code int32, answer *protocol.Command, err error) bool {
+	return errorDetail(err) == protocol.DetailRecalled || err == nil && code == protocol.ReqDeleteOffsets && answer.Code == protocol.RespQueryNotFound
 }

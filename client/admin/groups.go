@@ -37,7 +37,7 @@ type GroupConfig struct {
 	original protocol.SubscriptionGroupConfig
 }
 
-func fromGroupConfig(broker string, g protocol.SubscriptionGroupConfig) GroupConfig {
+func groupConfigFromWire(broker string, g protocol.SubscriptionGroupConfig) GroupConfig {
 	return GroupConfig{
 		Broker: broker, ConsumeEnable: g.ConsumeEnable, FromMinEnable: g.ConsumeFromMinEnable, BroadcastEnable: g.ConsumeBroadcastEnable,
 		Orderly: g.ConsumeMessageOrderly, RetryQueues: g.RetryQueueNums, RetryMaxTimes: g.RetryMaxTimes,
@@ -46,7 +46,9 @@ func fromGroupConfig(broker string, g protocol.SubscriptionGroupConfig) GroupCon
 }
 
 // DefaultGroup returns the default configuration of a group.
-func DefaultGroup() GroupConfig { return fromGroupConfig("", protocol.NewSubscriptionGroupConfig("")) }
+func DefaultGroup() GroupConfig {
+	return groupConfigFromWire("", protocol.NewSubscriptionGroupConfig(""))
+}
 
 // Groups lists the consumer groups.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
@@ -57,7 +59,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	byName := map[string]*Group{}
 	for _, b := range brokers {
 		var w protocol.SubscriptionGroupWrapper
-		h := flaggedHeader{&protocol.GetAllSubscriptionGroupRequest{}, protocol.FieldIDs}
+		h := headerWithBoolField{&protocol.GetAllSubscriptionGroupRequest{}, protocol.FieldIDs}
 		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllSubscriptiongroupConfig, h, &w); err != nil {
 			return nil, err
 		}
@@ -72,7 +74,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 				byName[name] = g
 			}
 			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // cleared, because PutGroup sends config back to the broker
-			g.Brokers = append(g.Brokers, fromGroupConfig(b.Name, config))
+			g.Brokers = append(g.Brokers, groupConfigFromWire(b.Name, config))
 		}
 	}
 	groups := make([]Group, 0, len(byName))
@@ -100,7 +102,7 @@ func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 // PutGroup creates or updates a group on the broker that config names, or on all brokers if it names none. Settings that GroupConfig does
 // not expose keep the values with which config was read. Only the attributes in config are sent; an empty value removes the attribute.
 func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) error {
-	brokers, err := c.brokersNamed(ctx, config.Broker)
+	brokers, err := c.namedOrAllBrokers(ctx, config.Broker)
 	if err != nil {
 		return err
 	}
@@ -117,7 +119,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 		}
 		g.Attributes[sign+k] = v
 	}
-	return c.applyChange(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
+	return c.sendChangeToBrokers(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
 }
 
 // DeleteGroup deletes a group from all brokers, and also its offsets if cleanOffsets is true. Errors: ErrNotThere.
@@ -128,14 +130,14 @@ func (c *Client) DeleteGroup(ctx context.Context, name string, cleanOffsets bool
 	}
 	var brokers []Broker
 	for _, on := range g.Brokers {
-		named, err := c.brokersNamed(ctx, on.Broker)
+		named, err := c.namedOrAllBrokers(ctx, on.Broker)
 		if err != nil {
 			return err
 		}
 		brokers = append(brokers, named[0])
 	}
 	h := &protocol.DeleteSubscriptionGroupRequest{GroupName: name, CleanOffset: cleanOffsets}
-	return c.applyChange(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
+	return c.sendChangeToBrokers(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
 }
 
 // Membership describes the connected members of a group, their subscriptions and their consumption mode.
@@ -262,13 +264,13 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 		}
 	}
 	slices.SortFunc(progress, func(a, b QueueProgress) int {
-		return cmp.Or(compareRetry(a.Topic, b.Topic), compareQueues(a.Queue, b.Queue))
+		return cmp.Or(compareRetryTopicsLast(a.Topic, b.Topic), compareQueues(a.Queue, b.Queue))
 	})
 	return progress, nil
 }
 
-// compareRetry sorts retry topics after all other topics.
-func compareRetry(a, b string) int {
+// compareRetryTopicsLast sorts retry topics after all other topics.
+func compareRetryTopicsLast(a, b string) int {
 	retry := func(topic string) int {
 		if strings.HasPrefix(topic, message.RetryPrefix) {
 			return 1

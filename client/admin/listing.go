@@ -40,12 +40,12 @@ func (c *Client) httpGetOnce(ctx context.Context, b Broker, what string, query u
 	r.Close = true
 	// The transport uses no proxy, because brokers are reached directly.
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: c.o.TLS, DialContext: c.o.Dial}}
-	answer, err := c.doAuthorized(&client, r)
+	answer, err := c.doHTTPWithCredentials(&client, r)
 	if err != nil {
 		return fmt.Errorf("ask %s for %s, which only servers of ours list: %w", b.Addr, what, err)
 	}
 	defer answer.Body.Close()
-	body, err := bounded.ReadAll(answer.Body, maxFrame)
+	body, err := bounded.ReadAll(answer.Body, maxResponseBytes)
 	if err != nil {
 		return fmt.Errorf("read %s of %s: %w", what, b.Addr, err)
 	}
@@ -60,9 +60,9 @@ func (c *Client) httpGetOnce(ctx context.Context, b Broker, what string, query u
 	return nil
 }
 
-// doAuthorized sends an HTTP request with the client's credentials. Basic authentication exposes the secret key, so the first attempt omits
+// doHTTPWithCredentials sends an HTTP request with the client's credentials. Basic authentication exposes the secret key, so the first attempt omits
 // the key. A second attempt has the key if the server responded with 401 or 403, or if Options.EnforceKey is set.
-func (c *Client) doAuthorized(client *http.Client, r *http.Request) (*http.Response, error) {
+func (c *Client) doHTTPWithCredentials(client *http.Client, r *http.Request) (*http.Response, error) {
 	if c.o.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.o.Token)
 	}

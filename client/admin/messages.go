@@ -27,8 +27,8 @@ type Outgoing struct {
 	Flag       int32  // application-defined number
 }
 
-// properties returns the message's properties string and its unique key.
-func (m *Outgoing) properties() (props []byte, key string, err error) {
+// encodeProperties returns the message's properties string and its unique key.
+func (m *Outgoing) encodeProperties() (props []byte, key string, err error) {
 	if key = m.ID; key == "" {
 		key = message.NewUniqueKey()
 	}
@@ -78,20 +78,20 @@ func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sen
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.call(ctx, addr, r.code, r.header, r.body, storedCodes...)
+	answer, err := c.call(ctx, addr, r.code, r.header, r.body, storedWithWarningCodes...)
 	if err != nil {
 		return nil, err
 	}
-	return r.sent, fillSent(r.sent, q, answer)
+	return r.sent, fillSendResults(r.sent, q, answer)
 }
 
-// storedCodes are the response codes for a message that is stored, but not yet flushed or replicated.
-var storedCodes = []int32{protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable}
+// storedWithWarningCodes are the response codes for a message that is stored, but not yet flushed or replicated.
+var storedWithWarningCodes = []int32{protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable}
 
 // sendRequest is the request for a message or a batch.
 type sendRequest struct {
 	code   int32
-	header header
+	header requestHeader
 	body   []byte
 	sent   []Sent // one result per message; only ID is set until the response arrives
 }
@@ -106,7 +106,7 @@ func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 	sent := make([]Sent, len(messages))
 	for i := range messages {
 		var err error
-		if props, sent[i].ID, err = messages[i].properties(); err != nil {
+		if props, sent[i].ID, err = messages[i].encodeProperties(); err != nil {
 			return sendRequest{}, err
 		}
 		if len(messages) > 1 {
@@ -121,24 +121,24 @@ func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 		props = message.AppendProperty(props, message.PropertyWait, "true")
 	}
 	h.Properties = &protocol.Field{Value: props}
-	return sendRequest{code, shortHeader{&h}, body, sent}, nil
+	return sendRequest{code, shortSendHeader{&h}, body, sent}, nil
 }
 
-// shortHeader encodes the header of a send with the one-letter field names of version 2.
-type shortHeader struct{ h *protocol.SendMessageRequest }
+// shortSendHeader encodes the header of a send with the one-letter field names of version 2.
+type shortSendHeader struct{ h *protocol.SendMessageRequest }
 
-func (s shortHeader) Encode(e *protocol.Ext) {
+func (s shortSendHeader) Encode(e *protocol.Ext) {
 	s.h.EncodeShort(e)
 	e.SetBool("m", s.h.Batch)
 }
 
-// fillSent completes the results in sent with the queue, offsets and status from the broker's response.
-func fillSent(sent []Sent, q Queue, answer *protocol.Command) error {
+// fillSendResults completes the results in sent with the queue, offsets and status from the broker's response.
+func fillSendResults(sent []Sent, q Queue, answer *protocol.Command) error {
 	var r protocol.SendMessageResponse
 	if err := r.Decode(&answer.Ext); err != nil {
 		return err
 	}
-	ids := splitIDs(string(r.MsgId))
+	ids := splitOffsetIDs(string(r.MsgId))
 	q.ID = r.QueueId
 	for i := range sent {
 		s := &sent[i]
@@ -176,11 +176,11 @@ type Message struct {
 
 // ToMessage converts a record to a Message. The record may be modified afterwards.
 func ToMessage(broker string, r *message.Record) Message {
-	return toMessage(broker, r, new(maxUnpacked))
+	return toMessage(broker, r, new(decompressionBudgetBytes))
 }
 
-// maxUnpacked is the budget, in decompressed bytes, for the bodies of one response. Once it is used up, no more bodies are decompressed.
-const maxUnpacked = compress.MaxSize / 2
+// decompressionBudgetBytes is the budget, in decompressed bytes, for the bodies of one response. Once it is used up, no more bodies are decompressed.
+const decompressionBudgetBytes = compress.MaxSize / 2
 
 func toMessage(broker string, r *message.Record, budget *int) Message {
 	r = overflow.Whole(r)
@@ -194,15 +194,15 @@ func toMessage(broker string, r *message.Record, budget *int) Message {
 		m.Properties[string(name)] = string(value)
 	}
 	m.ID, m.Tag, m.Keys = m.Properties[message.PropertyUniqueKey], m.Properties[message.PropertyTags], m.Properties[message.PropertyKeys]
-	m.Body, m.Packed = unpack(r, budget)
+	m.Body, m.Packed = decompressBody(r, budget)
 	return m
 }
 
-// parseMessages decodes concatenated records. Once maxUnpacked bytes are decompressed, it stops and sets *next to the offset of the first
+// parseMessages decodes concatenated records. Once decompressionBudgetBytes bytes are decompressed, it stops and sets *next to the offset of the first
 // omitted message. If next is nil, it continues and leaves the remaining bodies compressed.
 func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages []Message, err error) {
 	var r message.Record
-	for budget := maxUnpacked; len(b) > 0; {
+	for budget := decompressionBudgetBytes; len(b) > 0; {
 		n, err := r.Parse(b)
 		if err != nil {
 			return messages, err
@@ -255,13 +255,13 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 	host, position, err := message.ParseOffsetID(id)
 	b, ok := brokerAt(brokers, host)
 	if err != nil || !ok {
-		return c.byUniqueKey(ctx, topic, id)
+		return c.messageByUniqueKey(ctx, topic, id)
 	}
 	m, err := c.messageAt(ctx, b, topic, position)
 	if topic == "" || err == nil && strings.EqualFold(m.OffsetID, id) {
 		return m, err
 	}
-	keyed, keyErr := c.byUniqueKey(ctx, topic, id) // some clients generate unique keys that look like offset IDs
+	keyed, keyErr := c.messageByUniqueKey(ctx, topic, id) // some clients generate unique keys that look like offset IDs
 	switch {
 	case keyErr == nil:
 		return keyed, nil
@@ -271,7 +271,7 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 	return Message{}, fmt.Errorf("%w; as an offset id: %w", keyErr, err)
 }
 
-func (c *Client) byUniqueKey(ctx context.Context, topic, id string) (Message, error) {
+func (c *Client) messageByUniqueKey(ctx context.Context, topic, id string) (Message, error) {
 	if topic == "" {
 		return Message{}, fmt.Errorf("%s is no offset id of a broker here; to find it as a unique key the topic is needed", id)
 	}

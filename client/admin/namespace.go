@@ -2,12 +2,12 @@ package admin
 
 import "github.com/metaqio/metaq/internal/transport/protocol"
 
-// nameFields are the request header fields that contain a topic or group name. "b" is the topic in the short header of a send.
-var nameFields = [...]string{"topic", "b", "group", "groupName", "consumerGroup", "producerGroup"}
+// namespacedHeaderFields are the request header fields that contain a topic or group name. "b" is the topic in the short header of a send.
+var namespacedHeaderFields = [...]string{"topic", "b", "group", "groupName", "consumerGroup", "producerGroup"}
 
 // addNamespace adds the namespace prefix to the topic and group names in a request header.
 func (c *Client) addNamespace(e *protocol.Ext) {
-	for _, field := range nameFields {
+	for _, field := range namespacedHeaderFields {
 		value, _ := e.Get(field)
 		if name := string(value); name != "" && name != ConsumerGroup && !c.ns.Has(name) {
 			e.Set(field, c.ns.Wrap(name))

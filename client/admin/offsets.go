@@ -32,7 +32,7 @@ func (c *Client) Offsets(ctx context.Context, group, topic string) ([]GroupOffse
 		if o.Min, o.Max, err = c.Bounds(ctx, q); err != nil {
 			return nil, err
 		}
-		if o.Committed, err = c.committed(ctx, group, q); err != nil {
+		if o.Committed, err = c.committedOffset(ctx, group, q); err != nil {
 			return nil, err
 		}
 		offsets = append(offsets, o)
@@ -100,14 +100,14 @@ func (c *Client) queueAddr(ctx context.Context, q Queue) (string, error) {
 	if q.addr != "" {
 		return q.addr, nil
 	}
-	brokers, err := c.brokersNamed(ctx, q.Broker)
+	brokers, err := c.namedOrAllBrokers(ctx, q.Broker)
 	if err != nil {
 		return "", err
 	}
 	return brokers[0].Addr, nil
 }
 
-func (c *Client) committed(ctx context.Context, group string, q Queue) (int64, error) {
+func (c *Client) committedOffset(ctx context.Context, group string, q Queue) (int64, error) {
 	answer, err := c.call(ctx, q.addr, protocol.ReqQueryConsumerOffset, &protocol.QueryConsumerOffsetRequest{
 		ConsumerGroup: []byte(group), Topic: []byte(q.Topic), QueueId: q.ID, Bname: []byte(q.Broker), Lo: true,
 	}, nil, protocol.RespQueryNotFound)
@@ -176,11 +176,11 @@ func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return p.resolve(q, first, next)
+	return p.offsetInQueue(q, first, next)
 }
 
-// resolve returns the offset of p in a queue with the offsets first to next. p must not be a time.
-func (p Place) resolve(q Queue, first, next int64) (int64, error) {
+// offsetInQueue returns the offset of p in a queue with the offsets first to next. p must not be a time.
+func (p Place) offsetInQueue(q Queue, first, next int64) (int64, error) {
 	switch p.kind {
 	case placeEarliest:
 		return first, nil
@@ -229,7 +229,7 @@ func (c *Client) PlanReset(ctx context.Context, group, topic string, to Place) (
 		if to.kind == placeTime {
 			at, err = c.OffsetAt(ctx, o.Queue, to.value)
 		} else {
-			at, err = to.resolve(o.Queue, o.Min, o.Max)
+			at, err = to.offsetInQueue(o.Queue, o.Min, o.Max)
 		}
 		if err != nil {
 			return nil, err

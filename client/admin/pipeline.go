@@ -14,8 +14,8 @@ import (
 // ErrPipelineFailed means that a [Pipeline] starts no more sends, because an earlier one has failed.
 var ErrPipelineFailed = errors.New("an earlier send has failed")
 
-// pipelineIdle is the idle time after which a pipeline checks that a broker still has the same leader.
-const pipelineIdle = time.Second
+// leaderCheckIdleTime is the idle time after which a pipeline checks that a broker still has the same leader.
+const leaderCheckIdleTime = time.Second
 
 // Pipeline sends without waiting for the answers to earlier sends. Each queue stores its messages in the order of the calls to Start.
 // The caller bounds the number of pending sends. Only one goroutine may call Start.
@@ -70,7 +70,7 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	if err != nil {
 		return nil, err
 	}
-	b, err := p.broker(ctx, q)
+	b, err := p.connectBroker(ctx, q)
 	if err == nil {
 		err = p.awaitPreviousSend(ctx, b, q)
 	}
@@ -83,9 +83,9 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	s, addr := &PendingSend{done: make(chan struct{})}, b.addr
 	b.lastSends[q.ID], b.lastUsed = s, time.Now()
 	b.pending.Add(1)
-	b.conn.Go(p.c.command(r.code, r.header, r.body), func(answer *protocol.Command, err error) {
-		if s.err = checkAnswer(addr, r.code, answer, err, storedCodes); s.err == nil {
-			s.err = fillSent(r.sent, q, answer)
+	b.conn.Go(p.c.newSignedRequest(r.code, r.header, r.body), func(answer *protocol.Command, err error) {
+		if s.err = responseError(addr, r.code, answer, err, storedWithWarningCodes); s.err == nil {
+			s.err = fillSendResults(r.sent, q, answer)
 		}
 		if s.err == nil {
 			s.sent = r.sent
@@ -98,23 +98,23 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	return s, nil
 }
 
-// broker returns the connection for a queue. The connection changes only while no send is pending on it, so no send overtakes another.
-func (p *Pipeline) broker(ctx context.Context, q Queue) (*pipelineBroker, error) {
+// connectBroker returns the connection for a queue. The connection changes only while no send is pending on it, so no send overtakes another.
+func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineBroker, error) {
 	b := p.brokers[q.Broker]
 	if b == nil {
 		b = &pipelineBroker{lastSends: map[int32]*PendingSend{}}
 		p.brokers[q.Broker] = b
 	}
-	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.lastUsed) < pipelineIdle {
+	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.lastUsed) < leaderCheckIdleTime {
 		return b, nil
 	}
 	addr, err := p.c.queueAddr(ctx, q)
 	if err == nil {
-		addr, err = p.c.confirmLeader(ctx, addr)
+		addr, err = p.c.confirmedLeaderAddr(ctx, addr)
 	}
 	if err == nil {
 		b.addr, b.orderKnown = addr, b.orderKnown && addr == b.addr // another node may run an older release
-		b.conn, err = p.c.conn(ctx, b.addr)
+		b.conn, err = p.c.connTo(ctx, b.addr)
 	}
 	return b, err
 }
@@ -126,7 +126,7 @@ func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineBroker, q Q
 		return nil
 	}
 	if !b.orderKnown {
-		request := p.c.command(protocol.ReqGetTopicConfig, flaggedHeader{&protocol.GetTopicConfigRequest{Topic: q.Topic}, protocol.FieldOrdered}, nil)
+		request := p.c.newSignedRequest(protocol.ReqGetTopicConfig, headerWithBoolField{&protocol.GetTopicConfigRequest{Topic: q.Topic}, protocol.FieldOrdered}, nil)
 		answer, err := b.conn.Call(ctx, request)
 		if err != nil {
 			return fmt.Errorf("ask %s for %s: %w", b.addr, protocol.ReqName(request.Code), err)
@@ -145,13 +145,13 @@ func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineBroker, q Q
 	}
 }
 
-// flaggedHeader wraps a header and sets one extra boolean field, which asks a MetaQ server for information that RocketMQ does not return.
-type flaggedHeader struct {
-	header
+// headerWithBoolField wraps a header and sets one extra boolean field, which asks a MetaQ server for information that RocketMQ does not return.
+type headerWithBoolField struct {
+	requestHeader
 	field string
 }
 
-func (h flaggedHeader) Encode(e *protocol.Ext) {
-	h.header.Encode(e)
+func (h headerWithBoolField) Encode(e *protocol.Ext) {
+	h.requestHeader.Encode(e)
 	e.SetBool(h.field, true)
 }

@@ -18,8 +18,8 @@ type Records struct {
 
 // Bits of a pull's sysFlag.
 const (
-	pullLongPoll  = 2
-	pullSubscribe = 4
+	pullFlagLongPoll        = 2
+	pullFlagHasSubscription = 4
 )
 
 // PullRecords is like Pull, but pulls as the given group, without a filter and without decoding. It commits nothing.
@@ -34,11 +34,11 @@ func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, 
 	}
 	h := &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(group), Topic: []byte(q.Topic), QueueId: q.ID, QueueOffset: offset, MaxMsgNums: int32(n),
-		SysFlag: pullSubscribe, SuspendTimeoutMillis: wait.Milliseconds(), Subscription: []byte(tags),
+		SysFlag: pullFlagHasSubscription, SuspendTimeoutMillis: wait.Milliseconds(), Subscription: []byte(tags),
 		ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(q.Broker), Lo: true,
 	}
 	if wait > 0 {
-		h.SysFlag |= pullLongPoll
+		h.SysFlag |= pullFlagLongPoll
 	}
 	answer, err := c.callWithTimeout(ctx, wait+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
 		protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved)

@@ -30,7 +30,7 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
 	answer, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 	if err == nil {
-		c.reportNotice(answer)
+		c.reportServerNotice(answer)
 	}
 	return err
 }
@@ -41,7 +41,7 @@ func (c *Client) SetConfigOfAll(ctx context.Context, settings map[string]string)
 	if err != nil {
 		return err
 	}
-	return c.applyChange(ctx, "change settings", brokers, true, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
+	return c.sendChangeToBrokers(ctx, "change settings", brokers, true, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 }
 
 func formatProperties(settings map[string]string) []byte {

@@ -37,7 +37,7 @@ type timerPage struct {
 	Next    string  `json:"next"`
 }
 
-func (c *Client) timerPage(ctx context.Context, b Broker, query url.Values) (p timerPage, err error) {
+func (c *Client) fetchTimerPage(ctx context.Context, b Broker, query url.Values) (p timerPage, err error) {
 	err = c.httpGet(ctx, b, "timers", query, &p)
 	p.Timers = slices.DeleteFunc(p.Timers, func(t Timer) bool { return !c.ns.Has(t.Topic) })
 	for i := range p.Timers {
@@ -60,8 +60,8 @@ func (c *Client) Timers(ctx context.Context, topic string, limit int) (list []Ti
 			query.Set("topic", c.ns.Wrap(topic))
 		}
 		for left, pages := limit, 0; left > 0 && (pages == 0 || query.Get("from") != ""); pages++ {
-			query.Set("limit", strconv.Itoa(min(left, pageSize)))
-			p, err := c.timerPage(ctx, b, query)
+			query.Set("limit", strconv.Itoa(min(left, listPageSize)))
+			p, err := c.fetchTimerPage(ctx, b, query)
 			if err != nil {
 				return nil, 0, err
 			}
@@ -78,14 +78,14 @@ func (c *Client) Timers(ctx context.Context, topic string, limit int) (list []Ti
 
 // Timer finds a delayed message by its log position. broker may be empty if there is only one. Errors: ErrNotThere.
 func (c *Client) Timer(ctx context.Context, broker string, position int64) (Timer, error) {
-	brokers, err := c.brokersNamed(ctx, broker)
+	brokers, err := c.namedOrAllBrokers(ctx, broker)
 	if err != nil {
 		return Timer{}, err
 	}
 	if len(brokers) > 1 {
 		return Timer{}, fmt.Errorf("there are %d brokers: name the one that has the message", len(brokers))
 	}
-	p, err := c.timerPage(ctx, brokers[0], url.Values{"position": {strconv.FormatInt(position, 10)}})
+	p, err := c.fetchTimerPage(ctx, brokers[0], url.Values{"position": {strconv.FormatInt(position, 10)}})
 	if err != nil {
 		return Timer{}, err
 	}

@@ -38,16 +38,16 @@ type TopicConfig struct {
 	sysFlag      int32
 }
 
-func fromTopicConfig(broker string, t *protocol.TopicConfig) TopicConfig {
+func topicConfigFromWire(broker string, t *protocol.TopicConfig) TopicConfig {
 	return TopicConfig{
 		Broker: broker, ReadQueues: t.ReadQueueNums, WriteQueues: t.WriteQueueNums, Perm: t.Perm, Order: t.Order,
 		MultiTag: t.TopicFilterType == protocol.MultiTag, Attributes: t.Attributes, StoredQueues: t.StoredQueues, sysFlag: t.TopicSysFlag,
 	}
 }
 
-// addBroker adds the topic's configuration on one broker.
-func (t *Topic) addBroker(broker string, config *protocol.TopicConfig) {
-	t.ID, t.Brokers = cmp.Or(t.ID, config.ID), append(t.Brokers, fromTopicConfig(broker, config))
+// addBrokerConfig adds the topic's configuration on one broker.
+func (t *Topic) addBrokerConfig(broker string, config *protocol.TopicConfig) {
+	t.ID, t.Brokers = cmp.Or(t.ID, config.ID), append(t.Brokers, topicConfigFromWire(broker, config))
 }
 
 // Topics lists all topics.
@@ -67,7 +67,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		return t
 	}
 	var names protocol.TopicList
-	err = c.callJSON(ctx, anyNameServer, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
+	err = c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
 	if err != nil && !hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil, err
 	}
@@ -78,13 +78,13 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		// System topics are named after each broker and each cluster, and each cluster has a reply topic.
 		system[b.Name], system[b.Cluster], system[message.ReplyTopic(b.Cluster)] = true, true, true
 		var w protocol.TopicConfigWrapper
-		h := flaggedHeader{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
+		h := headerWithBoolField{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
 		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllTopicConfig, h, &w); err != nil {
 			return nil, err
 		}
 		for name, config := range w.TopicConfigTable {
 			t := topic(name)
-			t.addBroker(b.Name, &config)
+			t.addBrokerConfig(b.Name, &config)
 		}
 	}
 	topics := make([]Topic, 0, len(byName))
@@ -115,14 +115,14 @@ func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error
 		if broker != "" && b.Name != broker {
 			continue
 		}
-		config, err := c.topicConfig(ctx, b.Addr, name)
+		config, err := c.fetchTopicConfig(ctx, b.Addr, name)
 		if hasResponseCode(err, protocol.RespTopicNotExist) {
 			continue // the route is stale, or belongs to a topic that is created on first use
 		}
 		if err != nil {
 			return Topic{}, err
 		}
-		t.addBroker(b.Name, config)
+		t.addBrokerConfig(b.Name, config)
 	}
 	if len(t.Brokers) == 0 {
 		return Topic{}, fmt.Errorf("topic %s %w", name, ErrNotThere)
@@ -130,9 +130,9 @@ func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error
 	return t, nil
 }
 
-func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol.TopicConfig, error) {
+func (c *Client) fetchTopicConfig(ctx context.Context, addr, topic string) (*protocol.TopicConfig, error) {
 	var config protocol.TopicConfigAndQueueMapping
-	h := flaggedHeader{&protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, protocol.FieldIDs}
+	h := headerWithBoolField{&protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, protocol.FieldIDs}
 	if err := c.callJSON(ctx, addr, protocol.ReqGetTopicConfig, h, &config); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol
 // PutTopic creates or updates a topic on the broker that config names, or on all brokers if it names none. Only the attributes in config
 // are sent; an empty value removes the attribute. A MetaQ cluster keeps a new ordered topic with one queue on a single shard.
 func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) error {
-	brokers, err := c.brokersNamed(ctx, config.Broker)
+	brokers, err := c.namedOrAllBrokers(ctx, config.Broker)
 	if err != nil {
 		return err
 	}
@@ -153,13 +153,13 @@ func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) 
 	h := &protocol.CreateTopicRequest{
 		Topic: name, DefaultTopic: message.TopicAutoCreate, ReadQueueNums: config.ReadQueues, WriteQueueNums: config.WriteQueues,
 		Perm: config.Perm, TopicFilterType: filter, TopicSysFlag: config.sysFlag, Order: config.Order,
-		Attributes: attributeChanges(config.Attributes), Lo: true,
+		Attributes: encodeAttributeChanges(config.Attributes), Lo: true,
 	}
-	return c.applyChange(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
+	return c.sendChangeToBrokers(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
 }
 
-// attributeChanges encodes attributes as a comma-separated list: +key=value to set one, and -key to remove one with an empty value.
-func attributeChanges(attributes map[string]string) string {
+// encodeAttributeChanges encodes attributes as a comma-separated list: +key=value to set one, and -key to remove one with an empty value.
+func encodeAttributeChanges(attributes map[string]string) string {
 	var changes []string
 	for _, k := range slices.Sorted(maps.Keys(attributes)) {
 		if v := attributes[k]; v != "" {
@@ -171,8 +171,8 @@ func attributeChanges(attributes map[string]string) string {
 	return strings.Join(changes, ",")
 }
 
-// brokersNamed returns the broker with the given name, or all brokers if name is empty.
-func (c *Client) brokersNamed(ctx context.Context, name string) ([]Broker, error) {
+// namedOrAllBrokers returns the broker with the given name, or all brokers if name is empty.
+func (c *Client) namedOrAllBrokers(ctx context.Context, name string) ([]Broker, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil || name == "" {
 		return brokers, err
@@ -211,7 +211,7 @@ func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 	if len(brokers) == 0 && broker != "" {
 		return fmt.Errorf("topic %s on broker %s %w", name, broker, ErrNotThere)
 	}
-	err = c.applyChange(ctx, "delete topic "+name, brokers, broker == "", protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
+	err = c.sendChangeToBrokers(ctx, "delete topic "+name, brokers, broker == "", protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
 	if err != nil || len(brokers) < len(r.Brokers) {
 		return err
 	}
@@ -220,7 +220,7 @@ func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 
 // DeleteRoute removes a topic's route from the name server, after the topic was deleted from its brokers. DeleteTopic already does so.
 func (c *Client) DeleteRoute(ctx context.Context, name string) error {
-	_, err := c.call(ctx, anyNameServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
+	_, err := c.call(ctx, nameServerPlaceholder, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
 	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil
 	}

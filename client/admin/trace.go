@@ -57,8 +57,8 @@ func ParseTrace(body []byte) (events []TraceEvent, bad int) {
 	return events, bad
 }
 
-// traceLimit is the maximum number of trace messages that Trace reads from each broker for one trace topic.
-const traceLimit = 64
+// maxTraceMessages is the maximum number of trace messages that Trace reads from each broker for one trace topic.
+const maxTraceMessages = 64
 
 // TraceTopics lists the topics to which clients write traces by default.
 func (c *Client) TraceTopics(ctx context.Context) ([]string, error) {
@@ -80,7 +80,7 @@ func (c *Client) TraceTopics(ctx context.Context) ([]string, error) {
 func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]TraceEvent, error) {
 	var events []TraceEvent
 	for _, topic := range topics {
-		messages, err := c.ByKey(ctx, topic, id, false, traceLimit)
+		messages, err := c.ByKey(ctx, topic, id, false, maxTraceMessages)
 		if err != nil {
 			return nil, fmt.Errorf("look for traces in %s: %w", topic, err)
 		}
@@ -98,14 +98,14 @@ func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]Trace
 			}
 		}
 	}
-	completeTrace(events)
+	completeConsumedEvents(events)
 	slices.SortStableFunc(events, func(a, b TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
 	return events, nil
 }
 
-// completeTrace fills in the group, region, retries and time of each TraceConsumed event from its TraceGiven event, because older clients
+// completeConsumedEvents fills in the group, region, retries and time of each TraceConsumed event from its TraceGiven event, because older clients
 // report them only there.
-func completeTrace(events []TraceEvent) {
+func completeConsumedEvents(events []TraceEvent) {
 	begun := map[string]*TraceEvent{}
 	for i := range events {
 		if e := &events[i]; e.Kind == TraceGiven {

@@ -37,7 +37,7 @@ type Track struct {
 // Track returns the consumption status of a message in each group that consumes its topic. It evaluates the filters that the members have
 // now.
 func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
-	brokers, err := c.brokersNamed(ctx, m.Broker)
+	brokers, err := c.namedOrAllBrokers(ctx, m.Broker)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 		if !c.ns.Has(group) {
 			continue
 		}
-		t, err := c.track(ctx, brokers[0], &m, c.ns.Unwrap(group))
+		t, err := c.trackInGroup(ctx, brokers[0], &m, c.ns.Unwrap(group))
 		if err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	return tracks, nil
 }
 
-// track returns the consumption status of a message in one group.
-func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) (Track, error) {
+// trackInGroup returns the consumption status of a message in one group.
+func (c *Client) trackInGroup(ctx context.Context, b Broker, m *Message, group string) (Track, error) {
 	t := Track{Group: group}
 	members, err := c.Members(ctx, group)
 	if err != nil {
@@ -90,13 +90,13 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 			}
 		}
 	}
-	t.State = t.state(m.Offset, wanted, members.Model == string(protocol.Broadcasting))
+	t.State = t.deriveState(m.Offset, wanted, members.Model == string(protocol.Broadcasting))
 	return t, nil
 }
 
-// state derives the TrackState of the message at offset. It checks the committed offset before the member count, so a consumed message
+// deriveState derives the TrackState of the message at offset. It checks the committed offset before the member count, so a consumed message
 // stays consumed after all members have disconnected.
-func (t *Track) state(offset int64, wanted, broadcasting bool) TrackState {
+func (t *Track) deriveState(offset int64, wanted, broadcasting bool) TrackState {
 	switch {
 	case broadcasting:
 		return TrackBroadcasting

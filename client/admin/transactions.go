@@ -40,8 +40,8 @@ type transactionPage struct {
 	Next         int64         `json:"next"`
 }
 
-// pageSize is the maximum number of transactions or delayed messages that one request asks for.
-const pageSize = 500
+// listPageSize is the maximum number of transactions or delayed messages that one request asks for.
+const listPageSize = 500
 
 // Transactions lists up to limit open transactions of each broker, oldest first. A non-empty group restricts the list to that producer
 // group. open is the total for all groups. Only MetaQ supports it, because the classic protocol has no such request.
@@ -53,7 +53,7 @@ func (c *Client) Transactions(ctx context.Context, group string, limit int) (lis
 	for _, b := range brokers {
 		after, left := int64(-1), limit
 		for pages := 0; left > 0 && (after != 0 || pages == 0); pages++ {
-			p, err := c.transactionPage(ctx, b, group, after, min(left, pageSize))
+			p, err := c.fetchTransactionPage(ctx, b, group, after, min(left, listPageSize))
 			if err != nil {
 				return nil, 0, err
 			}
@@ -68,7 +68,7 @@ func (c *Client) Transactions(ctx context.Context, group string, limit int) (lis
 	return list, open, nil
 }
 
-func (c *Client) transactionPage(ctx context.Context, b Broker, group string, after int64, limit int) (p transactionPage, err error) {
+func (c *Client) fetchTransactionPage(ctx context.Context, b Broker, group string, after int64, limit int) (p transactionPage, err error) {
 	query := url.Values{"after": {strconv.FormatInt(after, 10)}, "limit": {strconv.Itoa(limit)}}
 	if group != "" {
 		query.Set("group", c.ns.Wrap(group))
@@ -85,14 +85,14 @@ func (c *Client) transactionPage(ctx context.Context, b Broker, group string, af
 // Transaction finds an open transaction by the log position of its half message. broker may be empty if there is only one. Errors:
 // ErrNotThere.
 func (c *Client) Transaction(ctx context.Context, broker string, position int64) (Transaction, error) {
-	brokers, err := c.brokersNamed(ctx, broker)
+	brokers, err := c.namedOrAllBrokers(ctx, broker)
 	if err != nil {
 		return Transaction{}, err
 	}
 	if len(brokers) > 1 {
 		return Transaction{}, fmt.Errorf("there are %d brokers: name the one that has the transaction", len(brokers))
 	}
-	p, err := c.transactionPage(ctx, brokers[0], "", position-1, 1)
+	p, err := c.fetchTransactionPage(ctx, brokers[0], "", position-1, 1)
 	if err != nil {
 		return Transaction{}, err
 	}

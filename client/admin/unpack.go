@@ -11,11 +11,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-var compressions = map[int32]string{0: "ZLIB", message.FlagCompressionZLIB: "ZLIB", message.FlagCompressionLZ4: "LZ4", message.FlagCompressionZSTD: "ZSTD"}
+var compressionNames = map[int32]string{0: "ZLIB", message.FlagCompressionZLIB: "ZLIB", message.FlagCompressionLZ4: "LZ4", message.FlagCompressionZSTD: "ZSTD"}
 
-// unpack decompresses a record's body. If that fails, or the byte budget in *budget is used up, it returns the body unchanged with the name
+// decompressBody decompresses a record's body. If that fails, or the byte budget in *budget is used up, it returns the body unchanged with the name
 // of its compression.
-func unpack(r *message.Record, budget *int) (body []byte, packed string) {
+func decompressBody(r *message.Record, budget *int) (body []byte, packed string) {
 	body = bytes.Clone(r.Body)
 	if r.SysFlag&message.FlagCompressed == 0 {
 		return body, ""
@@ -30,11 +30,11 @@ func unpack(r *message.Record, budget *int) (body []byte, packed string) {
 			*budget -= compress.MaxSize
 		}
 	}
-	return body, cmp.Or(compressions[r.SysFlag&message.FlagCompressionMask], "unknown")
+	return body, cmp.Or(compressionNames[r.SysFlag&message.FlagCompressionMask], "unknown")
 }
 
-// splitIDs splits the comma-separated offset IDs in the response to a send.
-func splitIDs(ids string) []string {
+// splitOffsetIDs splits the comma-separated offset IDs in the response to a send.
+func splitOffsetIDs(ids string) []string {
 	if ids == "" {
 		return nil
 	}

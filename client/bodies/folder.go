@@ -40,13 +40,13 @@ func (f *Folder) Put(_ context.Context, id string, body []byte) (ref string, err
 		err = os.Rename(part.Name(), filepath.Join(f.path, id))
 	}
 	if err == nil {
-		return id, f.sync()
+		return id, f.syncDirectory()
 	}
 	return "", errors.Join(fmt.Errorf("store body: %w", err), os.Remove(part.Name()))
 }
 
-// sync flushes the folder's entries to disk, so that a renamed file survives a power cut.
-func (f *Folder) sync() error {
+// syncDirectory flushes the folder's entries to disk, so that a renamed file survives a power cut.
+func (f *Folder) syncDirectory() error {
 	if runtime.GOOS == "windows" { // Windows cannot sync a folder
 		return nil
 	}

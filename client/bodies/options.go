@@ -24,21 +24,23 @@ type options struct{ s3 minio.Options }
 // WithKeys calls get for the credentials of each request, so that temporary credentials can be renewed. get should cache the credentials.
 // The context passed to get ends after 30 s. If get fails, the request fails.
 func WithKeys(get func(context.Context) (Keys, error)) Option {
-	return func(o *options) { o.s3.Creds = credentials.New(keySource(get)) }
+	return func(o *options) { o.s3.Creds = credentials.New(credentialsProvider(get)) }
 }
 
 // WithTransport sends the requests through t, for example to use a private certificate authority or a proxy. The default transport uses the
 // system's authorities and obeys HTTPS_PROXY.
 func WithTransport(t http.RoundTripper) Option { return func(o *options) { o.s3.Transport = t } }
 
-// keySource is a credentials.Provider that calls the function for each request. A nil keySource makes requests anonymous.
-type keySource func(context.Context) (Keys, error)
+// credentialsProvider is a credentials.Provider that calls the function for each request. A nil keySource makes requests anonymous.
+type credentialsProvider func(context.Context) (Keys, error)
 
-func (keySource) IsExpired() bool { return true }
+func (credentialsProvider) IsExpired() bool { return true }
 
-func (get keySource) Retrieve() (credentials.Value, error) { return get.RetrieveWithCredContext(nil) }
+func (get credentialsProvider) Retrieve() (credentials.Value, error) {
+	return get.RetrieveWithCredContext(nil)
+}
 
-func (get keySource) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+func (get credentialsProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	anonymous := credentials.Value{SignerType: credentials.SignatureAnonymous}
 	if get == nil {
 		return anonymous, nil

@@ -65,14 +65,14 @@ func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, e
 
 // Get reads a body. The error wraps fs.ErrNotExist only if the service itself says that the bucket has no such object.
 func (b *Bucket) Get(ctx context.Context, ref string) ([]byte, error) {
-	body, err := b.read(ctx, ref)
+	body, err := b.readObject(ctx, ref)
 	if err != nil {
 		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, bucket.Explain(err, "s3:GetObject, and s3:ListBucket to learn that a body is gone"))
 	}
 	return body, nil
 }
 
-func (b *Bucket) read(ctx context.Context, ref string) ([]byte, error) {
+func (b *Bucket) readObject(ctx context.Context, ref string) ([]byte, error) {
 	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve ".." to a path outside the bucket
 		return nil, fmt.Errorf("the reference %q leads out of the bucket", ref)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// validUTF8 replaces invalid UTF-8 in s. One invalid string would make an exporter drop its whole batch of spans.
-func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+// toValidUTF8 replaces invalid UTF-8 in s. One invalid string would make an exporter drop its whole batch of spans.
+func toValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // messageAttributes returns the attributes that the producer span and the consumer span of a message share. born is the time of the send,
 // from which a delay counts.
@@ -24,17 +24,17 @@ func (o *Observer) messageAttributes(operation attribute.KeyValue, m *client.Mes
 		semconv.MessagingSystemRocketMQ, operation, semconv.MessagingOperationName(operation.Value.AsString()),
 		semconv.MessagingRocketMQNamespace(o.namespace), semconv.MessagingDestinationName(m.Topic), semconv.MessagingMessageBodySize(len(m.Body)))
 	if m.Tag != "" {
-		all = append(all, semconv.MessagingRocketMQMessageTag(validUTF8(m.Tag)))
+		all = append(all, semconv.MessagingRocketMQMessageTag(toValidUTF8(m.Tag)))
 	}
 	if len(m.Keys) > 0 {
 		keys := make([]string, len(m.Keys))
 		for i, key := range m.Keys {
-			keys[i] = validUTF8(key)
+			keys[i] = toValidUTF8(key)
 		}
 		all = append(all, semconv.MessagingRocketMQMessageKeys(keys...))
 	}
 	if m.OrderKey != "" {
-		all = append(all, semconv.MessagingRocketMQMessageGroup(validUTF8(m.OrderKey)))
+		all = append(all, semconv.MessagingRocketMQMessageGroup(toValidUTF8(m.OrderKey)))
 	}
 	due := m.DeliverAt
 	if m.Delay > 0 {
@@ -51,8 +51,8 @@ func (o *Observer) messageAttributes(operation attribute.KeyValue, m *client.Mes
 	return all // no message type: an observer cannot tell a normal message from a transactional one
 }
 
-// asSent reconstructs, as far as possible, the message that the producer sent from a delivery.
-func asSent(d *client.Delivery) client.Message {
+// originalMessage reconstructs, as far as possible, the message that the producer sent from a delivery.
+func originalMessage(d *client.Delivery) client.Message {
 	number := func(name string) (n int64) {
 		if value := d.Property(name); value != "" {
 			n, _ = strconv.ParseInt(value, 10, 64)
@@ -74,10 +74,10 @@ func asSent(d *client.Delivery) client.Message {
 	return m
 }
 
-// appendLocation appends the message's ID, queue and broker, if known. The broker is needed because each broker numbers its queues from 0.
-func appendLocation(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
+// appendIDAndQueueAttributes appends the message's ID, queue and broker, if known. The broker is needed because each broker numbers its queues from 0.
+func appendIDAndQueueAttributes(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
 	if id != "" {
-		all = append(all, semconv.MessagingMessageID(validUTF8(id)))
+		all = append(all, semconv.MessagingMessageID(toValidUTF8(id)))
 	}
 	if q.Broker != "" {
 		all = append(all, semconv.MessagingDestinationPartitionID(strconv.Itoa(q.ID)), attribute.String("metaq.broker", q.Broker))
@@ -96,7 +96,7 @@ var errorTypes = []struct {
 	{context.DeadlineExceeded, "timeout"}, {context.Canceled, "canceled"},
 }
 
-func errorType(err error) attribute.KeyValue {
+func errorTypeAttribute(err error) attribute.KeyValue {
 	if refusal, ok := errors.AsType[*client.ServerError](err); ok {
 		return semconv.ErrorTypeKey.String(refusal.Name)
 	}

@@ -26,7 +26,7 @@ type Option func(*Observer)
 
 // WithProvider sets the tracer provider. Default: the global provider.
 func WithProvider(p trace.TracerProvider) Option {
-	return func(o *Observer) { o.tracer = tracer(p) }
+	return func(o *Observer) { o.tracer = newTracer(p) }
 }
 
 // WithPropagator sets how trace contexts are encoded in messages. Default: W3C Trace Context and Baggage.
@@ -37,14 +37,14 @@ func WithPropagator(p propagation.TextMapPropagator) Option {
 // WithNamespace sets the attribute messaging.rocketmq.namespace. Use the same value as for client.WithNamespace. Default: empty.
 func WithNamespace(ns string) Option { return func(o *Observer) { o.namespace = ns } }
 
-func tracer(p trace.TracerProvider) trace.Tracer {
+func newTracer(p trace.TracerProvider) trace.Tracer {
 	return p.Tracer("github.com/metaqio/metaq/client/oteltrace", trace.WithSchemaURL(semconv.SchemaURL))
 }
 
 // New creates an Observer.
 func New(opts ...Option) *Observer {
 	o := &Observer{
-		tracer:     tracer(otel.GetTracerProvider()),
+		tracer:     newTracer(otel.GetTracerProvider()),
 		propagator: propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}),
 	}
 	for _, set := range opts {
@@ -75,21 +75,21 @@ func (in deliveryCarrier) Keys() (names []string) {
 func endSpan(span trace.Span, err error) {
 	if err != nil {
 		span.RecordError(err)
-		span.SetAttributes(errorType(err))
-		span.SetStatus(codes.Error, validUTF8(err.Error()))
+		span.SetAttributes(errorTypeAttribute(err))
+		span.SetStatus(codes.Error, toValidUTF8(err.Error()))
 	}
 	span.End()
 }
 
-// carriedContext returns the span context in a message's properties, or an invalid span context if there is none.
-func (o *Observer) carriedContext(properties propagation.TextMapCarrier) trace.SpanContext {
+// extractSpanContext returns the span context in a message's properties, or an invalid span context if there is none.
+func (o *Observer) extractSpanContext(properties propagation.TextMapCarrier) trace.SpanContext {
 	return trace.SpanContextFromContext(o.propagator.Extract(context.Background(), properties))
 }
 
 // Sending starts the producer span of a send. If the message already carries a trace context, that context is kept, and the span is a
 // client span with a link to it.
 func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set func(name, value string)) func(client.Sent, error) {
-	kind, carried := trace.SpanKindProducer, o.carriedContext(propagation.MapCarrier(m.Properties))
+	kind, carried := trace.SpanKindProducer, o.extractSpanContext(propagation.MapCarrier(m.Properties))
 	var links []trace.Link
 	if carried.IsValid() {
 		kind, links = trace.SpanKindClient, []trace.Link{{SpanContext: carried}}
@@ -100,7 +100,7 @@ func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set
 		o.propagator.Inject(ctx, sendCarrier(set))
 	}
 	return func(sent client.Sent, err error) {
-		span.SetAttributes(appendLocation(nil, sent.ID, sent.Queue)...)
+		span.SetAttributes(appendIDAndQueueAttributes(nil, sent.ID, sent.Queue)...)
 		endSpan(span, err)
 	}
 }
@@ -116,8 +116,8 @@ func (o *Observer) Handling(ctx context.Context, group string, d *client.Deliver
 			links = append(links, ambient)
 		}
 	}
-	m := asSent(d)
-	attrs := appendLocation(o.messageAttributes(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
+	m := originalMessage(d)
+	attrs := appendIDAndQueueAttributes(o.messageAttributes(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
 	attrs = append(attrs, semconv.MessagingConsumerGroupName(group), attribute.Int("metaq.attempt", d.Attempt))
 	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(attrs...), trace.WithLinks(links...))
 	return ctx, func(err error) { endSpan(span, err) }

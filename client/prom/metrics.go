@@ -18,17 +18,17 @@ type Metrics struct {
 	clients []*client.Client
 }
 
-// buckets are the bounds of the latency histograms, from 0.5 ms to 30 s.
-var buckets = prometheus.ExponentialBucketsRange(0.0005, 30, 12)
+// latencyBuckets are the bounds of the latency histograms, from 0.5 ms to 30 s.
+var latencyBuckets = prometheus.ExponentialBucketsRange(0.0005, 30, 12)
 
 // New creates a Metrics.
 func New() *Metrics {
 	return &Metrics{
 		send: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "metaq_client_send_seconds", Help: "Time from the call to the answer of the server, with all attempts.", Buckets: buckets,
+			Name: "metaq_client_send_seconds", Help: "Time from the call to the answer of the server, with all attempts.", Buckets: latencyBuckets,
 		}, []string{"topic", "result"}),
 		handle: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "metaq_client_handle_seconds", Help: "Time that handlers take for a message.", Buckets: buckets,
+			Name: "metaq_client_handle_seconds", Help: "Time that handlers take for a message.", Buckets: latencyBuckets,
 		}, []string{"group", "topic", "result"}),
 	}
 }

@@ -52,8 +52,8 @@ func New(db *sql.DB, d sqldb.Dialect, group string, opts ...Option) (*Progress, 
 	return p, nil
 }
 
-// steps returns all migration statements, in order. New ones may only be appended.
-func steps(table string) []string {
+// migrationSteps returns all migration statements, in order. New ones may only be appended.
+func migrationSteps(table string) []string {
 	const name = " VARCHAR(127) {exact} NOT NULL, "
 	return []string{
 		"CREATE TABLE " + table + " (consumers" + name + "topic" + name + "broker" + name + "queue INTEGER NOT NULL, following BIGINT NOT NULL, PRIMARY KEY (consumers, topic, broker, queue))",
@@ -61,11 +61,11 @@ func steps(table string) []string {
 }
 
 // Schema returns the statements that [Progress.Migrate] runs, in order. Later versions only append to the list.
-func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(table)) }
+func Schema(d sqldb.Dialect, table string) []string { return d.All(migrationSteps(table)) }
 
 // Migrate creates or upgrades the table. Any number of processes may call it at the same time.
 func (p *Progress) Migrate(ctx context.Context) error {
-	return sqldb.MigrateTable(ctx, p.db, p.d, p.table, steps(p.table))
+	return sqldb.MigrateTable(ctx, p.db, p.d, p.table, migrationSteps(p.table))
 }
 
 // whereQueue is the WHERE clause that selects the row of one group and queue. Progress.rowKey returns its arguments.
@@ -121,7 +121,7 @@ func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func
 		if committed {
 			return
 		}
-		if failed := rewind(from, ms); failed != nil {
+		if failed := seekToFirstMessages(from, ms); failed != nil {
 			err = errors.Join(err, failed)
 		}
 	}()
@@ -138,8 +138,8 @@ func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func
 	return err
 }
 
-// rewind seeks each queue back to its first message in ms, so that the messages are polled again.
-func rewind(from *client.Puller, ms []*client.Delivery) (err error) {
+// seekToFirstMessages seeks each queue back to its first message in ms, so that the messages are polled again.
+func seekToFirstMessages(from *client.Puller, ms []*client.Delivery) (err error) {
 	seen := map[client.Queue]bool{}
 	for _, m := range ms {
 		if !seen[m.Queue] {
