@@ -8,7 +8,7 @@
 //	defer b.Close()
 //
 // The embedded broker is the same server as the `metaq` program, and each can open the other's data folder. Any client of RocketMQ's
-// classic protocol, in this process or in another, can connect to [Embedded.Addr].
+// classic TCP protocol, in this process or in another, can connect to [Embedded.Addr].
 //
 // There is no global state: one process can run any number of brokers, each with its own folder and port. The package handles no signals
 // and prints nothing. For tests, use package metaqtest, which needs no folder.

@@ -23,8 +23,8 @@ type Options struct {
 	// Addr is the host:port on which the broker listens. Default: 127.0.0.1 and a free port. An address that other machines can reach needs
 	// the setting require-authentication or allow-anonymous.
 	Addr string
-	// Join makes the broker a node of a cluster. It lists the addresses of all nodes, including this one, like --join of `metaq server`.
-	// Each additional shard opens its own port. See docs/reference/cluster.md.
+	// Join makes the broker a node of a cluster. It lists the addresses of all nodes, including this one, like --join of `metaq server`. If
+	// the cluster has several shards, each further shard listens on a port of its own. See docs/reference/cluster.md.
 	Join []string
 	// Settings contains further settings by name, with values as on the command line of `metaq server`: "retention-time": "24h".
 	// docs/reference/settings.md lists them. Settings for the data folder and ports are refused; use Dir and Addr.
@@ -43,9 +43,9 @@ type Embedded struct {
 
 // Start starts a broker. When it returns, the data is recovered, and the broker serves clients until ctx ends or Close is called.
 //
-// In a new cluster, Start returns only when all nodes have responded, or with the error of ctx, so start the nodes concurrently. A new node
-// then waits until its vote counts, for at most a minute and only while all nodes of Options.Join run. Once Start has returned for every
-// node, any node may be stopped. Later starts do not wait for other nodes, and may happen in any order.
+// Start the nodes of a new cluster concurrently, because Start blocks until all nodes have responded, or until ctx ends. Start then waits
+// until the new node may vote in leader elections. That wait lasts at most a minute, and only while all nodes of Options.Join are running.
+// Once Start has returned for every node, any node may be stopped. Later starts do not wait for other nodes, and may happen in any order.
 //
 // The error is [ErrFolderInUse], syscall.EADDRINUSE if the port is taken, or a description of what is wrong with the options or the data.
 // After an error, nothing is left open.
@@ -74,7 +74,8 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	return b, nil
 }
 
-// runNode runs a node until it stops, and closes it. A node that stops to install a snapshot or to take part in a takeover is reopened.
+// runNode runs a node until it stops, and closes it. It reopens a node that has stopped in order to restart: to install a Raft snapshot, or
+// for a takeover, in which non-voting replicas form a new cluster after the voters were lost.
 func runNode(ctx context.Context, node *server.Server, o Options) error {
 	for {
 		again, err := node.CloseAfter(node.Run(ctx))

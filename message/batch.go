@@ -6,14 +6,16 @@ import "encoding/binary"
 // batch corrupts its queue.
 const MaxBatch = 32767
 
-// batchMemberOverhead is the size of a batch member's fixed fields: size, magic, CRC, flag, body length and properties length.
+// batchMemberOverhead is the size in bytes of the fixed fields of each message in a batch: total size, magic number, CRC, flag, body length
+// and properties length.
 const batchMemberOverhead = 4 + 4 + 4 + 4 + 4 + 2
 
-// longPropertiesMarker replaces the length of properties that exceed MaxProperties. Such properties extend to the end of their member.
+// longPropertiesMarker is written in the 16-bit properties length of a batched message whose properties exceed MaxProperties. The
+// properties then take up the rest of that message.
 const longPropertiesMarker = -1
 
-// A BatchReader iterates over the messages in the body of a batch send, without copying. It ignores each member's magic number and CRC,
-// because clients write zeros there.
+// A BatchReader iterates over the messages ("members") in the body of a batch send request, without copying. It ignores each message's
+// magic number and CRC, because clients write zeros in those fields.
 type BatchReader struct {
 	rest  []byte
 	count int
@@ -23,8 +25,8 @@ type BatchReader struct {
 // NewBatchReader returns a reader for the body of a batch send.
 func NewBatchReader(body []byte) BatchReader { return BatchReader{rest: body} }
 
-// Next returns the next message; body and props alias the batch. ok is false at the end and at the first error, which [BatchReader.Err]
-// returns.
+// Next returns the next message of the batch; body and props point into the batch's bytes. ok is false at the end of the batch and after an
+// error, which [BatchReader.Err] returns.
 func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	if len(r.rest) == 0 || r.err != nil {
 		return 0, nil, nil, false
@@ -70,8 +72,8 @@ func (r *BatchReader) Len() int { return r.count }
 // Err returns the error that stopped the iteration: a [*FormatError], a [*LimitError] for more than [MaxBatch] members, or nil.
 func (r *BatchReader) Err() error { return r.err }
 
-// AppendBatchMember appends a message to the body of a batch send. Only MetaQ reads
-// a member whose props exceed [MaxProperties].
+// AppendBatchMember appends one message to the body of a batch send request. props may exceed [MaxProperties], but then only a MetaQ server
+// can read the batch.
 func AppendBatchMember(dst []byte, flag int32, body, props []byte) []byte {
 	length := len(props)
 	if length > MaxProperties {

@@ -18,9 +18,9 @@ var (
 
 // A FormatError reports which field of an encoded record, batch member or offset ID is invalid. It matches [ErrShort] or [ErrMalformed].
 type FormatError struct {
-	What   string // "record", "batch member", "offset id"
-	Field  string // as named in the layout, e.g. "body length"
-	Actual int64  // the value found
+	What   string // what was being decoded: "record", "batch member" or "offset id"
+	Field  string // name of the invalid field, e.g. "body length"
+	Actual int64  // the value of the invalid field
 	Limit  int64  // the bound that Actual violates, or the expected value
 	Kind   error  // ErrShort or ErrMalformed
 }
@@ -35,8 +35,8 @@ func (e *FormatError) Unwrap() error { return e.Kind }
 
 // A LimitError reports a size or count that exceeds its limit. It matches [ErrTooLarge].
 type LimitError struct {
-	What   string // e.g. "properties"
-	Actual int    // bytes, or members for "batch members"
+	What   string // what is too large, e.g. "properties"
+	Actual int    // the size in bytes, or the number of messages if What is "batch members"
 	Limit  int
 }
 

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// RecallHandle identifies a delayed message so that it can be recalled. The response to the send contains it. Its text form is RocketMQ's,
-// "v1 TOPIC BROKER DUE KEY" in URL-safe base64. MetaQ adds the log position as a sixth word, which clients ignore.
+// RecallHandle identifies a delayed message, so that its producer can recall (cancel) the message. The broker returns the handle in its
+// response to the send. The text form is RocketMQ's: "v1 TOPIC BROKER DUE KEY" in URL-safe base64. MetaQ adds the message's log position as
+// a sixth word, which clients ignore.
 type RecallHandle struct {
 	Topic, Broker string
 	Due           int64 // delivery time, in ms since 1970
@@ -21,7 +22,7 @@ const (
 	minRecallHandleFields = 5
 )
 
-// AppendRecallHandle appends the text form of a handle. at is the record's log position, or negative if that is unknown.
+// AppendRecallHandle appends the text form of a [RecallHandle] to dst. at is the message's log position, or negative if that is unknown.
 func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key []byte, at Position) []byte {
 	var buf [512]byte
 	b := append(append(buf[:0], recallHandleVersion+" "...), topic...)

@@ -2,9 +2,10 @@ package message
 
 import "unicode/utf8"
 
-// TagHash returns Java's String.hashCode of a UTF-8 tag: h = 31·h + unit over its UTF-16 code units, in 32 bits. RocketMQ uses the hash as
-// the tagsCode in a queue's index (sign-extended to 64 bits) and in the codeSet of a subscription. The hash of the empty tag is 0, which is
-// also the code of a message without a tag.
+// TagHash returns the hash by which messages are filtered by tag. It equals Java's String.hashCode of the tag: h = 31·h + unit over the
+// UTF-16 code units, in 32 bits. The hash of the empty tag is 0, which also stands for a message without a tag.
+//
+// RocketMQ stores the hash in a queue's index (as tagsCode, sign-extended to 64 bits) and in a subscription (in codeSet).
 func TagHash(tag []byte) int32 {
 	var h int32
 	for i, c := range tag {

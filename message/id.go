@@ -25,8 +25,9 @@ func appendHex(dst, b []byte) []byte {
 	return dst
 }
 
-// AppendOffsetID appends an offset ID, which says where a message is stored: address, port and log position in upper-case hex, 32
-// characters for IPv4 and 56 for IPv6. Tools connect to the address, so it must be reachable for them.
+// AppendOffsetID appends an offset ID to dst. An offset ID is a message ID that says where the message is stored: the broker's address and
+// port, and the log position, in upper-case hex. It has 32 characters for IPv4 and 56 for IPv6. Admin tools connect to the address in the
+// ID, so host must be reachable for them.
 func AppendOffsetID(dst []byte, host netip.AddrPort, p Position) []byte {
 	var buf [28]byte
 	b := appendHost(buf[:0], host.Addr().Unmap(), host.Port())
@@ -58,33 +59,35 @@ func offsetIDError(field string, actual, limit int64) error {
 	return &FormatError{What: "offset id", Field: field, Actual: actual, Limit: limit, Kind: ErrMalformed}
 }
 
-// A keySource generates unique keys in RocketMQ's layout: address, process ID, class loader hash, milliseconds since the start of the month
-// (local time), counter. Tools use only the time, to find a message. The address and the hash are random here, because containers often
-// have the same addresses and process IDs.
+// A uniqueKeyGenerator generates unique keys, the message IDs that producers assign. A key has RocketMQ's layout: IP address, process ID,
+// Java class loader hash, milliseconds since the start of the month (local time), and a counter.
+//
+// The address and the hash are random numbers here, because containers often have the same addresses and process IDs. RocketMQ's tools read
+// only the time from a key, to search for the message.
 type uniqueKeyGenerator struct {
-	last  atomic.Uint64 // stamp of the newest key: (ms since 1970) << 16 | counter
+	last  atomic.Uint64 // time and counter of the newest key: (ms since 1970) << 16 | counter
 	month atomic.Pointer[calendarMonth]
 	host  [4]byte
 	pid   uint16
 	salt  uint32
 }
 
-// A month is a calendar month in local time. The time in a key is relative to the start of its month.
+// A calendarMonth is a month in local time. A unique key contains the milliseconds since the start of the month in which it was generated.
 type calendarMonth struct {
-	start, end uint64 // ms since 1970
-	number     uint32 // added to the salt, so that keys of different months differ
+	start, end uint64 // bounds of the month, in ms since 1970; end is exclusive
+	number     uint32 // year*12 + month; added to a key's random part, so that keys of different months differ
 }
 
 var globalKeyGenerator = newUniqueKeyGenerator()
 
 func newUniqueKeyGenerator() *uniqueKeyGenerator {
 	var b [8]byte
-	rand.Read(b[:]) // never fails: crypto/rand ends the process instead
+	rand.Read(b[:]) // returns no error: on failure, crypto/rand terminates the process
 	return &uniqueKeyGenerator{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// reserveStamps reserves n consecutive stamps (time and counter) and returns the first. Stamps never repeat: if the clock stops or goes back, they
-// run ahead of the clock.
+// reserveStamps reserves n consecutive stamps and returns the first. A stamp is the variable part of a unique key: the time in ms since
+// 1970, followed by a 16-bit counter. Stamps always increase, even if the clock stops or goes back.
 func (k *uniqueKeyGenerator) reserveStamps(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
@@ -115,7 +118,7 @@ func (k *uniqueKeyGenerator) appendNewKey(dst []byte, now time.Time) []byte {
 	return k.appendKeyForStamp(dst, k.reserveStamps(uint64(now.UnixMilli()), 1))
 }
 
-// appendKeyForStamp appends the key for the stamp v, in hex.
+// appendKeyForStamp appends a unique key to dst, in hex. v is the key's time and counter, as returned by reserveStamps.
 func (k *uniqueKeyGenerator) appendKeyForStamp(dst []byte, v uint64) []byte {
 	ms := v >> 16
 	m := k.monthOf(ms)
@@ -128,8 +131,8 @@ func (k *uniqueKeyGenerator) appendKeyForStamp(dst []byte, v uint64) []byte {
 	return appendHex(dst, b[:])
 }
 
-// AppendUniqueKey appends a new unique message ID of 32 upper-case hex digits. Keys of one process never repeat, even if its clock goes
-// back.
+// AppendUniqueKey appends a new unique key, a message ID of 32 upper-case hex digits, to dst. The keys of one process never repeat, even if
+// the clock goes back.
 func AppendUniqueKey(dst []byte) []byte { return globalKeyGenerator.appendNewKey(dst, time.Now()) }
 
 // NewUniqueKey returns a new unique message ID; see [AppendUniqueKey].
@@ -155,7 +158,7 @@ func (s *KeySequence) Append(dst []byte) []byte {
 	}
 	v := s.next
 	s.next++
-	if fresh || v%256 == 0 { // otherwise only the last two digits change
+	if fresh || v%256 == 0 { // re-encode the cached key only if more than its last two hex digits change
 		globalKeyGenerator.appendKeyForStamp(s.last[:0], v)
 	}
 	return append(append(dst, s.last[:len(s.last)-2]...), upperHex[v>>4&15], upperHex[v&15])

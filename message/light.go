@@ -2,17 +2,18 @@ package message
 
 import "strings"
 
-// A light queue (RocketMQ's LMQ) stores no messages itself. A message of an ordinary topic lists, in PropertyMultiDispatch, the light
-// queues in which it also appears. Clients pull a light queue like queue 0 of a topic.
+// Constants for light queues (RocketMQ's "light message queues", LMQ). A light queue is an additional index of messages that are stored in
+// ordinary topics. A producer lists the light queues of a message in PropertyMultiDispatch. Clients pull a light queue by its name, as if
+// it were queue 0 of a topic.
 const (
-	LightPrefix    = "%LMQ%" // prefix of light queue names, and of groups that can be used without being created
-	LightSeparator = ','     // separates the entries of a list of names or offsets
+	LightPrefix    = "%LMQ%" // begins the name of each light queue, and of consumer groups that need not be created
+	LightSeparator = ','     // separates the entries in PropertyMultiDispatch and PropertyMultiQueueOffset
 	MaxLight       = 255     // maximum length of a light queue's name, in bytes
-	// LightOffset is the number of digits of each offset in PropertyMultiQueueOffset.
+	// LightOffset is the fixed width, in decimal digits, of each light queue offset in the property PropertyMultiQueueOffset.
 	LightOffset = 19
 )
 
-// IsLight reports whether a queue or group name begins with LightPrefix.
+// IsLight reports whether name begins with LightPrefix, as the names of light queues (RocketMQ's LMQ) and of their consumer groups do.
 func IsLight[S string | []byte](name S) bool {
 	return len(name) >= len(LightPrefix) && string(name[:len(LightPrefix)]) == LightPrefix
 }
@@ -34,8 +35,9 @@ func ValidLight(name string) error {
 	return nil
 }
 
-// HasLights reports whether the messages of a topic appear in the light queues that they list. It is false for system, reply, retry and
-// dead-letter topics, so that a light queue gets only the original message, and none of its internal copies.
+// HasLights reports whether the messages of a topic are indexed in the light queues (RocketMQ's LMQ) that their PropertyMultiDispatch
+// names. It is false for system, reply, retry and dead-letter topics. Those topics contain the broker's copies of a message, and a light
+// queue must get only the original.
 func HasLights[S string | []byte](topic S) bool {
 	return len(topic) > 0 && topic[0] != '%' && !IsSystemTopic(string(topic)) && string(topic) != TopicUndelivered && !strings.HasSuffix(string(topic), replyTopicSuffix)
 }

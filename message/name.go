@@ -9,24 +9,24 @@ const (
 	MaxGroup     = 120
 )
 
-// Reserved name prefixes.
+// Reserved prefixes and suffixes of topic and group names.
 const (
-	RetryPrefix       = "%RETRY%"      // messages that a group has to consume again
-	DLQPrefix         = "%DLQ%"        // messages that a group could not consume
-	SystemTopicPrefix = "rmq_sys_"     // topics of the broker itself
-	SystemGroupPrefix = "CID_RMQ_SYS_" // groups of the broker itself
-	replyTopicSuffix  = "_REPLY_TOPIC" // replies of the request-reply pattern
+	RetryPrefix       = "%RETRY%"      // topics with the messages that a group has to consume again
+	DLQPrefix         = "%DLQ%"        // topics with the messages that a group failed to consume (dead letters)
+	SystemTopicPrefix = "rmq_sys_"     // topics that the broker uses internally
+	SystemGroupPrefix = "CID_RMQ_SYS_" // groups that the broker uses internally
+	replyTopicSuffix  = "_REPLY_TOPIC" // topics for the replies in request-reply messaging
 )
 
 // Topics with a special purpose.
 const (
-	TopicAutoCreate       = "TBW102"                   // the template for topics that are created by their first send
-	TopicSchedule         = "SCHEDULE_TOPIC_XXXX"      // messages that wait for their delay level
-	TopicTimer            = "rmq_sys_wheel_timer"      // messages that wait for their delivery time
-	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC" // half messages of transactions
-	TopicHalfOp           = "RMQ_SYS_TRANS_OP_HALF_TOPIC"
+	TopicAutoCreate       = "TBW102"                      // the template for topics that are created by their first send
+	TopicSchedule         = "SCHEDULE_TOPIC_XXXX"         // delayed messages that have a delay level (a predefined delay)
+	TopicTimer            = "rmq_sys_wheel_timer"         // delayed messages that have an arbitrary delivery time
+	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC"    // transactional messages before their commit ("half messages")
+	TopicHalfOp           = "RMQ_SYS_TRANS_OP_HALF_TOPIC" // RocketMQ's log of transactions that have ended
 	TopicTrace            = "RMQ_SYS_TRACE_TOPIC"
-	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC" // half messages whose transaction checks were given up
+	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC" // transactional messages whose producer never reported an outcome
 	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC"    // delayed messages that cannot be delivered, e.g. to a deleted topic
 	TopicSelfTest         = "SELF_TEST_TOPIC"
 	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"
@@ -82,10 +82,12 @@ func DLQTopic(group string) string { return DLQPrefix + group }
 // ReplyTopic returns the name of a cluster's topic for replies to requests.
 func ReplyTopic(cluster string) string { return cluster + replyTopicSuffix }
 
-// PopRetryTopic returns the name of the retry topic of a group that pops a topic, in RocketMQ's default naming scheme (version 1).
+// PopRetryTopic returns the name of the retry topic for a group that consumes topic in RocketMQ's pop mode, in which each message is
+// acknowledged individually. The name follows RocketMQ's default scheme (version 1).
 func PopRetryTopic(group, topic string) string { return RetryPrefix + group + "_" + topic }
 
-// PopRetryTopicV2 is like [PopRetryTopic], but uses the unambiguous naming scheme (version 2).
+// PopRetryTopicV2 is like [PopRetryTopic], but follows version 2 of the naming scheme. The separator is "+", which cannot occur in a group
+// or topic name.
 func PopRetryTopicV2(group, topic string) string { return RetryPrefix + group + "+" + topic }
 
 // IsRetryTopic reports whether a topic is a retry topic.
@@ -94,14 +96,14 @@ func IsRetryTopic(topic string) bool { return strings.HasPrefix(topic, RetryPref
 // IsDLQTopic reports whether a topic is a dead-letter topic.
 func IsDLQTopic(topic string) bool { return strings.HasPrefix(topic, DLQPrefix) }
 
-// GroupOfRetryTopic returns a retry topic's name without RetryPrefix. That is the group or, for the retry topic of a pop consumer, the
-// group joined with the original topic.
+// GroupOfRetryTopic returns a retry topic's name without RetryPrefix; ok is false for other topics. The result is the group's name. For a
+// name from [PopRetryTopic] or [PopRetryTopicV2], the result also includes the separator and the original topic.
 func GroupOfRetryTopic(topic string) (group string, ok bool) {
 	return strings.CutPrefix(topic, RetryPrefix)
 }
 
-// IsSystemTopic reports whether topic is a reserved name of the broker's own topics. It does not recognize the system topics that are named
-// after a cluster or a broker.
+// IsSystemTopic reports whether the name topic is reserved for the broker's internal use. It does not recognize the system topics that have
+// the name of a cluster or of a broker.
 func IsSystemTopic(topic string) bool {
 	switch topic {
 	case TopicAutoCreate, TopicSchedule, TopicBenchmark, TopicHalf, TopicTrace, TopicHalfOp, TopicTransactionStale,

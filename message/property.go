@@ -6,30 +6,29 @@ import (
 	"slices"
 )
 
-// Separators in a properties string, which is a sequence of entries: name, 0x01, value, 0x02. The last 0x02 may be missing. If a name
-// occurs twice, the later entry wins, as in Java clients. Entries without a name, a value or a 0x01 are ignored.
+// Separators in the encoded properties of a message. Each entry is: name, 0x01, value, 0x02. The last 0x02 may be missing. If a name occurs
+// twice, the later entry wins, as in Java clients. Entries without a name, a value or a 0x01 are ignored.
 const (
 	propertyNameEnd  = 0x01
 	propertyValueEnd = 0x02
 )
 
-// MaxProperties is the largest size of a properties string, in bytes: its length
-// is a signed 16-bit number in a record.
+// MaxProperties is the maximum size in bytes of a message's encoded properties. A record stores that size as a signed 16-bit integer.
 const MaxProperties = 32767
 
-// Names of well-known properties. Those marked "by the user" are set by the application that sends the message.
+// Names of well-known message properties. Those marked "set by the sender" come from the application that sends the message.
 const (
-	PropertyKeys                = "KEYS"                           // by the user: index keys, separated by a space
-	PropertyTags                = "TAGS"                           // by the user: the tag
-	PropertyWait                = "WAIT"                           // "false" = do not wait for flush and replication
-	PropertyDelayLevel          = "DELAY"                          // delay level 1…18 as text
+	PropertyKeys                = "KEYS"                           // set by the sender: lookup keys, separated by spaces
+	PropertyTags                = "TAGS"                           // set by the sender: the tag by which consumers filter
+	PropertyWait                = "WAIT"                           // if "false", the broker responds before flush and replication
+	PropertyDelayLevel          = "DELAY"                          // delay level: the number (1…18) of a predefined delay
 	PropertyRetryTopic          = "RETRY_TOPIC"                    // original topic of a retried message or dead letter
 	PropertyRealTopic           = "REAL_TOPIC"                     // the destination topic, while the message waits in a system topic
-	PropertyRealQueueID         = "REAL_QID"                       // the queue ID in that destination topic
-	PropertyHalf                = "TRAN_MSG"                       // "true" = half message of a transaction
+	PropertyRealQueueID         = "REAL_QID"                       // the destination queue ID, while the message waits in a system topic
+	PropertyHalf                = "TRAN_MSG"                       // "true" for a transactional message before its commit
 	PropertyProducerGroup       = "PGROUP"                         // the producer group that the broker asks for a transaction's outcome
-	PropertyUniqueKey           = "UNIQ_KEY"                       // unique message id
-	PropertyUniqueKeyExtension  = "EXTEND_UNIQ_INFO"               // extension of the unique id
+	PropertyUniqueKey           = "UNIQ_KEY"                       // the message ID that the producer generates
+	PropertyUniqueKeyExtension  = "EXTEND_UNIQ_INFO"               // reserved by RocketMQ; MetaQ does not interpret the value
 	PropertyMinOffset           = "MIN_OFFSET"                     // the queue's minimum offset; added by the client after a pull
 	PropertyMaxOffset           = "MAX_OFFSET"                     // the queue's maximum offset; added by the client after a pull
 	PropertyOriginMessageID     = "ORIGIN_MESSAGE_ID"              // the ID under which a retried message was first stored
@@ -41,49 +40,49 @@ const (
 	PropertyCluster             = "CLUSTER"                        // the cluster's name, for routing replies; added by the broker
 	PropertyInnerNum            = "INNER_NUM"                      // number of messages in a batch that is stored as one record
 	PropertyInnerBase           = "INNER_BASE"                     // first queue offset of a batch that is stored as one record
-	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // by the user: seconds before the first transaction check
-	PropertyPreparedQueueOffset = "TRAN_PREPARED_QUEUE_OFFSET"     // a half message's original offset in the half topic
+	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // set by the sender: seconds until the broker asks whether to commit
+	PropertyPreparedQueueOffset = "TRAN_PREPARED_QUEUE_OFFSET"     // offset at which an uncommitted message was first stored in TopicHalf
 	PropertyTransactionID       = "__transactionId__"              // the transaction's ID
-	PropertyTransactionChecks   = "TRANSACTION_CHECK_TIMES"        // number of transaction checks so far
+	PropertyTransactionChecks   = "TRANSACTION_CHECK_TIMES"        // how often the broker has asked for the transaction's outcome
 	PropertyInstanceID          = "INSTANCE_ID"
 	PropertyCorrelationID       = "CORRELATION_ID"  // request-reply: matches a reply to its request
 	PropertyReplyToClient       = "REPLY_TO_CLIENT" // request-reply: client id of the requester
 	PropertyTTL                 = "TTL"             // request-reply: timeout in ms
-	PropertyMessageType         = "MSG_TYPE"        // "reply" for replies
+	PropertyMessageType         = "MSG_TYPE"        // request-reply: "reply" if the message is a reply
 	PropertyArriveTime          = "ARRIVE_TIME"     // request-reply: when the reply reached the requester
 	PropertyPushReplyTime       = "PUSH_REPLY_TIME" // request-reply: when the broker forwarded the reply
-	PropertyPopReceipt          = "POP_CK"          // receipt handle of a popped message; the broker removes one set by a producer
+	PropertyPopReceipt          = "POP_CK"          // handle for acknowledging a popped message; removed if a producer sets it
 	PropertyPopReceiptOffset    = "POP_CK_OFFSET"
-	PropertyFirstPopTime        = "1ST_POP_TIME"       // when the message was first popped, in ms since 1970
-	PropertyOriginGroup         = "ORIGIN_GROUP"       // the consumer group of a message that was moved to a pop retry topic
+	PropertyFirstPopTime        = "1ST_POP_TIME"       // time of the first delivery in pop mode, in ms since 1970
+	PropertyOriginGroup         = "ORIGIN_GROUP"       // the group that is to consume a retried message, in pop mode
 	PropertyShardingKey         = "__SHARDINGKEY"      // the order key: messages with the same key keep their order
-	PropertyPriority            = "_SYS_MSG_PRIORITY_" // by the user: a priority from 0 up, which is used as the queue ID
-	PropertyLiteTopic           = "__LITE_TOPIC"       // by the user: the lite topic, a light queue within the topic
+	PropertyPriority            = "_SYS_MSG_PRIORITY_" // set by the sender: a priority from 0 up, which is used as the queue ID
+	PropertyLiteTopic           = "__LITE_TOPIC"       // set by the sender: name of a sub-topic that has its own queue
 	PropertyForwardQueueID      = "PROPERTY_FORWARD_QUEUE_ID"
 	PropertyRedirect            = "REDIRECT"
-	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH"     // by the user: light queues, comma separated
-	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET" // the message's offset in each of its light queues
-	PropertyTraceContext        = "TRACE_CONTEXT"
-	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"  // by the user: delay in seconds; takes precedence over the next two
-	PropertyTimerDelayMs        = "TIMER_DELAY_MS"   // by the user: delay in ms; takes precedence over the next
-	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS" // by the user: delivery time in ms since 1970
-	PropertyTimerOutMs          = "TIMER_OUT_MS"     // computed delivery time of a delayed message
+	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH"     // set by the sender: LMQ queues that also get the message, comma-separated
+	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET" // the message's offset in each queue of PropertyMultiDispatch
+	PropertyTraceContext        = "TRACE_CONTEXT"            // the trace context that a gRPC producer has sent
+	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"          // set by the sender: delay in seconds; overrides the two timer properties in ms
+	PropertyTimerDelayMs        = "TIMER_DELAY_MS"           // set by the sender: delay in ms; overrides PropertyTimerDeliverMs
+	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS"         // set by the sender: delivery time in ms since 1970
+	PropertyTimerOutMs          = "TIMER_OUT_MS"             // delivery time of a delayed message, as computed by the broker
 	PropertyTimerEnqueueMs      = "TIMER_ENQUEUE_MS"
 	PropertyTimerDequeueMs      = "TIMER_DEQUEUE_MS"
 	PropertyTimerRollTimes      = "TIMER_ROLL_TIMES"
-	PropertyTimerDeleteKey      = "TIMER_DEL_UNIQKEY" // topic+uniqueKey of a message to be recalled
+	PropertyTimerDeleteKey      = "TIMER_DEL_UNIQKEY" // in RocketMQ's recall marker: topic and ID of the delayed message to cancel
 	PropertyTimerDelayLevel     = "TIMER_DELAY_LEVEL"
-	PropertyBornHost            = "__BORNHOST"
+	PropertyBornHost            = "__BORNHOST" // the host name that a gRPC producer has reported
 	PropertyBornTimestamp       = "BORN_TIMESTAMP"
 	PropertyDLQOriginTopic      = "DLQ_ORIGIN_TOPIC"
 	PropertyDLQOriginMessageID  = "DLQ_ORIGIN_MESSAGE_ID"
 	PropertyDLQReason           = "DLQ_REASON"       // MetaQ only: why the message became a dead letter
-	PropertyDLQTime             = "DLQ_TIME"         // MetaQ only: when it became a dead letter, in ms since 1970
-	PropertyDLQClient           = "DLQ_CLIENT"       // MetaQ only: ID and address of the last consumer, if known
-	PropertyDLQAttempts         = "DLQ_ATTEMPTS"     // MetaQ only: number of failed attempts
-	PropertyLastAttempt         = "LAST_ATTEMPT"     // MetaQ only: true if a failure makes the message a dead letter
+	PropertyDLQTime             = "DLQ_TIME"         // MetaQ only: when the message became a dead letter, in ms since 1970
+	PropertyDLQClient           = "DLQ_CLIENT"       // MetaQ only: ID and address of a dead letter's last consumer, if known
+	PropertyDLQAttempts         = "DLQ_ATTEMPTS"     // MetaQ only: number of failed attempts to consume a dead letter
+	PropertyLastAttempt         = "LAST_ATTEMPT"     // MetaQ only: true if one more failure makes the message a dead letter
 	PropertyError               = "METAQ_ERROR"      // MetaQ only: the consumer's error from the last attempt
-	PropertyErrorKind           = "METAQ_ERROR_KIND" // MetaQ only: the part of that error by which dead letters are grouped
+	PropertyErrorKind           = "METAQ_ERROR_KIND" // MetaQ only: category of PropertyError, for grouping dead letters
 	PropertyCRC32               = "__CRC32#"         // checksum of a record, always the last property
 	PropertyTopicSysFlag        = "__RMQ.TRANSIENT.TOPIC_SYS_FLAG"
 	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG"
@@ -166,10 +165,10 @@ func hasSeparator(s string) bool {
 	return false
 }
 
-// AppendWithout appends props to dst, omitting the entries with the given names.
+// AppendWithout appends the encoded properties props to dst, omitting the properties with the given names.
 func AppendWithout(dst, props []byte, names ...string) []byte {
 	dst = slices.Grow(dst, len(props))
-	keptFrom := 0 // start of the entries that are kept but not yet appended
+	keptFrom := 0 // index in props of the first property that is to be kept and is not yet copied to dst
 	for at := 0; at < len(props); {
 		next := len(props)
 		if end := bytes.IndexByte(props[at:], propertyValueEnd); end >= 0 {
@@ -184,7 +183,7 @@ func AppendWithout(dst, props []byte, names ...string) []byte {
 	return append(dst, props[keptFrom:]...)
 }
 
-// hasAnyName reports whether a property entry has one of the names.
+// hasAnyName reports whether the name of the encoded property in entry is one of names.
 func hasAnyName(entry []byte, names []string) bool {
 	for _, name := range names {
 		if len(entry) > len(name) && entry[len(name)] == propertyNameEnd && string(entry[:len(name)]) == name {

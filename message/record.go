@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// A Position is a byte position in a shard's log. Classic clients call it the
+// A Position is a byte position in the log in which a broker, or one shard of a cluster, stores its messages. RocketMQ calls it the
 // commit-log offset or physical offset.
 type Position int64
 
-// A QueueOffset is the number of a message in its queue.
+// A QueueOffset is the sequence number of a message in its queue.
 type QueueOffset int64
 
 // Magic numbers of a record. Version 2 has a two-byte topic length. RocketMQ clients before 5.0 cannot read version 2, so it is used only
@@ -22,25 +22,26 @@ const (
 	MagicV2 = 0xDAA320AB
 )
 
-// Byte offsets, from the start of a record, of fields that are patched after encoding. For the store time, see [StoreTimeAt].
+// Byte offsets, from the start of an encoded record, of the fields that are overwritten after encoding. The offset of the store time
+// varies; see [StoreTimeAt].
 const (
-	RecordQueueIDAt     = 12 // the queue ID is set before the append
+	RecordQueueIDAt     = 12
 	RecordQueueOffsetAt = 20
 	RecordPositionAt    = 28
 )
 
 const (
-	// Byte offsets (…At) and sizes of the parts of an encoded record.
+	// Byte offsets and sizes of the parts of an encoded record.
 	bodyCRCOffset       = 8
 	sysFlagOffset       = 36
 	bornHostOffset      = 48
-	minRecordSize       = 91 // size of a V1 record with two IPv4 hosts, without body, topic and properties
-	lengthFieldsSize    = 7  // the part of minRecordSize that has the lengths of body, topic and properties
+	minRecordSize       = 91 // size of a version 1 record with IPv4 addresses and empty body, topic and properties
+	lengthFieldsSize    = 7  // total size of the three length fields (body, topic, properties) in version 1
 	ipv6ExtraBytes      = 12 // additional bytes of an IPv6 address over an IPv4 address
 	ipv6HostFlags       = FlagBornHostV6 | FlagStoreHostV6
 	maxTopicLengthV1    = 127
-	storeTimeOffsetIPv4 = 56 // offset of the store time if the born host is IPv4
-	storeTimeOffsetIPv6 = 68 // offset of the store time if the born host is IPv6
+	storeTimeOffsetIPv4 = 56 // offset of Record.StoreTime if the producer's address is IPv4
+	storeTimeOffsetIPv6 = 68 // offset of Record.StoreTime if the producer's address is IPv6
 	sizeAndMagicBytes   = 8  // size of the first two fields: total size and magic
 )
 
@@ -49,14 +50,14 @@ type Record struct {
 	Topic, Body, Properties []byte
 	QueueID                 int32
 	Flag                    int32 // application-defined; the broker does not interpret it
-	SysFlag                 int32 // Flag… bits; the encoder itself sets FlagBornHostV6 and FlagStoreHostV6
+	SysFlag                 int32 // bitmask of the Flag constants; the encoder sets the two IPv6 bits itself
 	ReconsumeTimes          int32
 	BodyCRC                 uint32 // CRC-32 (IEEE) of Body, with the top bit cleared; computed by the encoder
 	QueueOffset             QueueOffset
 	Position                Position
-	BornTime, StoreTime     int64 // ms since 1970
-	BornHost, StoreHost     netip.AddrPort
-	PreparedOffset          int64 // position of the half message in a committed record, else 0
+	BornTime, StoreTime     int64          // when the message was sent and stored, in ms since 1970
+	BornHost, StoreHost     netip.AddrPort // addresses of the producer and of the broker
+	PreparedOffset          int64          // if a transaction commit wrote the record: log position of the half message; else 0
 }
 
 // Check verifies that r can be encoded. It returns a [*LimitError] if the topic exceeds [MaxLongTopic], the properties exceed
@@ -73,9 +74,11 @@ func (r *Record) Check() error {
 	return nil
 }
 
-// AppendRecord appends r in the stored encoding. It computes the body's CRC, and uses version 2 if the topic is longer than 127 bytes. It
-// sets the two IPv6 bits of the sysFlag from the addresses, ignoring those bits of r.SysFlag; an IPv4-mapped address is written as IPv4,
-// and an invalid one as 0.0.0.0. QueueOffset, Position and StoreTime may be left zero for [Patch] to fill in.
+// AppendRecord appends the encoding of r to dst. It computes the body's CRC, and uses [MagicV2] if the topic is longer than 127 bytes.
+// QueueOffset, Position and StoreTime may be left zero for [Patch] to fill in.
+//
+// FlagBornHostV6 and FlagStoreHostV6 are set from the two addresses, regardless of r.SysFlag. An IPv4-mapped address is written as IPv4,
+// and an invalid address as 0.0.0.0.
 //
 // r must pass [Record.Check]. AppendRecord panics if a length does not fit its field.
 func AppendRecord(dst []byte, r *Record) []byte {
@@ -108,7 +111,7 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		magic = MagicV2
 	}
 	be := binary.BigEndian
-	const headBytes = 48 // size of the fields before the born host
+	const headBytes = 48 // size of the fields that precede the producer's address (BornHost)
 	sum, at := bodyCRC(r.Body), len(dst)
 	dst = slices.Grow(dst, headBytes)[:at+headBytes]
 	head := (*[headBytes]byte)(dst[at:])
@@ -169,7 +172,8 @@ func appendHost(dst []byte, a netip.Addr, port uint16) []byte {
 
 func bodyCRC(body []byte) uint32 { return crc32.ChecksumIEEE(body) & 0x7FFFFFFF }
 
-// StoreTimeAt returns the byte offset of the store time in an encoded record. The offset depends on whether the born host is IPv4 or IPv6.
+// StoreTimeAt returns the byte offset of the field StoreTime in an encoded record. The offset depends on whether the producer's address,
+// which precedes the field, is IPv4 or IPv6.
 func StoreTimeAt(rec []byte) int {
 	if rec[sysFlagOffset+3]&FlagBornHostV6 != 0 {
 		return storeTimeOffsetIPv6
@@ -230,8 +234,8 @@ func (r *Record) Parse(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// ParseIndexed is a faster Parse that decodes only what indexing needs: the queue ID and offset, sysFlag, topic, properties and body. It
-// leaves the other fields unchanged.
+// ParseIndexed is a faster [Record.Parse] that decodes only the fields needed to index a message: QueueID, QueueOffset, SysFlag, Topic,
+// Properties and Body. It leaves the other fields of r unchanged.
 func (r *Record) ParseIndexed(b []byte) (n int, err error) {
 	n, err = RecordSize(b)
 	if err != nil {
@@ -261,9 +265,10 @@ func bodyLengthOffset(rec []byte) int {
 	return at
 }
 
-// TailAt returns the byte offset of an encoded record's tail: the length-prefixed topic and properties. Two records with the same magic and
-// the same tail have the same topic and properties. rec must be as long as [RecordSize] says. The result is -1 if the body does not fit in
-// rec.
+// TailAt returns the byte offset of the part of an encoded record that follows the body: the length-prefixed topic and properties. If two
+// records have the same magic number and the same bytes from that offset on, they have the same topic and properties.
+//
+// rec must have the length that [RecordSize] returns. The result is -1 if the body does not fit in rec.
 func TailAt(rec []byte) int {
 	at := bodyLengthOffset(rec) + 4
 	if at > len(rec) {

@@ -16,8 +16,8 @@ func (h allShardsHeader) Encode(e *protocol.Ext) {
 	e.Set(protocol.FieldShard, protocol.AllShards)
 }
 
-// sendChangeToBrokers sends a modifying request to each of the brokers. If allShards is set, the shards of a MetaQ cluster instead get one request
-// that changes all of them.
+// sendChangeToBrokers sends a modifying request to each of the brokers. If allShards is set, only one shard of a MetaQ cluster gets the
+// request, with a header field that applies the change to all shards. what describes the change in errors.
 func (c *Client) sendChangeToBrokers(ctx context.Context, what string, brokers []Broker, allShards bool, code int32, h requestHeader, body []byte) error {
 	clusterDone := false
 	for _, b := range brokers {
@@ -37,7 +37,7 @@ func (c *Client) sendChangeToBrokers(ctx context.Context, what string, brokers [
 	return nil
 }
 
-// reportServerNotice passes the notice in a response to Options.Note.
+// reportServerNotice passes the informational text of a successful response, if there is any, to the callback Options.Note.
 func (c *Client) reportServerNotice(answer *protocol.Command) {
 	if note, ok := answer.Ext.Get(protocol.FieldRemark); ok && c.o.Note != nil {
 		c.o.Note(string(note))

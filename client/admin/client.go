@@ -29,14 +29,15 @@ type Options struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// AccessKey and SecretKey sign all requests, for servers with access control.
 	AccessKey, SecretKey string
-	// EnforceKey makes a MetaQ server authorize requests by the access key even if it does not require authentication.
+	// EnforceKey makes a MetaQ server check the permissions of AccessKey, even if the server also accepts anonymous requests.
 	EnforceKey bool
 	// Token is a MetaQ session token or API token, used instead of an access key.
 	Token string
 	// Namespace is an optional prefix that is added to topic and group names in requests, and removed in results. Lists omit names outside
-	// the namespace, except for system topics and groups. Totals cover all namespaces.
+	// the namespace, except for system topics and groups. The total counts that Timers and Transactions return include all namespaces.
 	Namespace string
-	// Note is an optional callback for the notice that a MetaQ cluster returns when a change requested of one shard also affects others.
+	// Note is an optional callback for informational text from a MetaQ cluster. The cluster returns such a text when a change that was sent
+	// to one shard also affects other shards.
 	Note func(text string)
 }
 
@@ -50,9 +51,9 @@ type Client struct {
 	mu            sync.Mutex
 	conns         map[string]*remoting.Client
 	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retireConn
-	currentServer string                      // the entry of servers that is currently used as the name server
+	currentServer string                      // address of the name server in use; one of Client.servers
 	brokers       []Broker                    // cached broker list; nil before the first fetch, or if any broker is replicated
-	brokerNames   map[string]string           // names of replicated brokers, by every address at which they were seen
+	brokerNames   map[string]string           // name of a replicated broker, by each address that its leader has had
 	leaderAddrs   map[string]string           // last known leader address of each replicated broker, by name
 }
 
@@ -122,9 +123,9 @@ func closeAndWait(conn *remoting.Client) {
 	<-conn.Done()
 }
 
-// retireConn stops using the connection to addr after a timeout, so that the next request dials again. The host name may resolve to another
-// machine by now, and TCP needs minutes to notice a dead peer. Other requests may still get their responses, so the retired connection is
-// closed only when its successor is retired too.
+// retireConn stops using the connection to addr after a request has timed out, so that the next request dials again. The host name may
+// resolve to another machine by now, and TCP needs minutes to notice a dead peer. The connection stays open, because other requests may
+// still get their responses. It is closed when the next connection to addr is retired.
 func (c *Client) retireConn(addr string) {
 	c.mu.Lock()
 	silent, older := c.conns[addr], c.retired[addr]
@@ -154,7 +155,8 @@ func (c *Client) connTo(ctx context.Context, addr string) (*remoting.Client, err
 	return kept, err
 }
 
-// loadOrStoreConn returns the open connection to a server. If there is none, it stores and returns dialed, which may be nil.
+// loadOrStoreConn returns the cached open connection to addr. If there is none, it caches and returns the new connection dialed. A nil
+// dialed makes the call a pure lookup.
 func (c *Client) loadOrStoreConn(addr string, dialed *remoting.Client) (*remoting.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +174,7 @@ func (c *Client) loadOrStoreConn(addr string, dialed *remoting.Client) (*remotin
 // maxResponseBytes is the size limit of a response. It is large because a pull may ask for many messages.
 const maxResponseBytes = 64 << 20
 
-// requestHeader is a typed request header.
+// requestHeader is a struct that can encode itself as the header fields of a request.
 type requestHeader interface{ Encode(e *protocol.Ext) }
 
 // noHeader is the header of requests that have no header fields.
@@ -237,7 +239,8 @@ func (c *Client) newSignedRequest(code int32, h requestHeader, body []byte) *pro
 	return cmd
 }
 
-// responseError returns the error of a call, or an *Error if the response code is neither SUCCESS nor one of acceptedCodes.
+// responseError converts the result of a request to an error. It wraps the network error err, if any. Otherwise it returns an *Error if the
+// response code is neither SUCCESS nor one of acceptedCodes, and else nil.
 func responseError(addr string, code int32, answer *protocol.Command, err error, acceptedCodes []int32) error {
 	if err != nil {
 		return fmt.Errorf("ask %s for %s: %w", addr, protocol.ReqName(code), err)

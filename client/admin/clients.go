@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Running is the runtime state that a group member reports.
+// Running is the runtime state that a running consumer reports about itself: its settings, its queues and its stack traces.
 type Running struct {
 	ClientID   string            `json:"client_id"`
-	Properties map[string]string `json:"properties"` // the client's settings, under its own names
+	Properties map[string]string `json:"properties"` // the consumer's settings, named as in its client library
 	Queues     []RunningQueue    `json:"queues"`     // the queues assigned to the member
 	Stacks     string            `json:"stacks,omitempty"`
 }
@@ -39,8 +39,8 @@ type reportedQueueState struct {
 	Locked               bool  `json:"locked"`
 }
 
-// Running asks a group member for its runtime state, with thread stack traces if stacks is true. Errors: an Error if the member is not
-// connected or does not respond.
+// Running asks a member of a consumer group for its runtime state, with thread stack traces if stacks is true. It returns an [*Error] if
+// the member is not connected or does not respond.
 func (c *Client) Running(ctx context.Context, group, clientID string, stacks bool) (Running, error) {
 	r := Running{ClientID: clientID, Queues: []RunningQueue{}}
 	info, err := c.fetchRunningInfo(ctx, group, clientID, stacks)
@@ -88,15 +88,15 @@ func (c *Client) fetchRunningInfo(ctx context.Context, group, clientID string, s
 	return info, err
 }
 
-// Consumed is the result of [Client.ConsumeNow].
+// Consumed is a consumer's report on the one message that [Client.ConsumeNow] made it process.
 type Consumed struct {
-	Result string `json:"result"` // CR_SUCCESS, CR_LATER, …
+	Result string `json:"result"` // RocketMQ's name for the outcome, such as CR_SUCCESS or CR_LATER (retry later)
 	Remark string `json:"remark,omitempty"`
 	Took   int64  `json:"took_ms"`
 }
 
-// ConsumeNow makes a group member consume one message immediately, regardless of its queue assignment. Nothing is committed. id is an
-// offset ID. Errors: an Error if the member is not connected or does not respond.
+// ConsumeNow makes a group member consume one message immediately, even if the message's queue is not assigned to that member. No offset is
+// committed. id is the message's [Message.OffsetID]. It returns an [*Error] if the member is not connected or does not respond.
 func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Consumed, error) {
 	host, _, err := message.ParseOffsetID(id)
 	if err != nil {
@@ -108,7 +108,7 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 		return Consumed{}, err
 	}
 	if !slices.ContainsFunc(brokers, func(b Broker) bool { return b.Addr == addr }) && len(brokers) == 1 {
-		addr = brokers[0].Addr // the only broker advertises a different address to other clients
+		addr = brokers[0].Addr // with only one broker, assume that an unknown address in the ID is another address of that broker
 	}
 	answer, err := c.callWithTimeout(ctx, relayedRequestTimeout(c), addr, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
 		ConsumerGroup: group, ClientId: clientID, MsgId: id,
@@ -123,7 +123,8 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 	return Consumed{Result: body.ConsumeResult, Remark: body.Remark, Took: body.SpentTimeMills}, nil
 }
 
-// relayedRequestTimeout returns the timeout for a request that a broker relays to a client. The broker itself waits up to 10 s for the client.
+// relayedRequestTimeout returns the timeout for a request that a broker relays to a consumer. The broker itself waits up to 10 s for that
+// consumer.
 func relayedRequestTimeout(c *Client) time.Duration { return c.o.Timeout + 10*time.Second }
 
 // Producer is a connected producer.
@@ -159,7 +160,7 @@ func (c *Client) Producers(ctx context.Context) ([]Producer, error) {
 					}}
 				}
 				found[k].Seen = max(found[k].Seen, p.LastUpdateTimestamp)
-				if !slices.Contains(found[k].Brokers, b.Name) { // a client may have several connections
+				if !slices.Contains(found[k].Brokers, b.Name) { // list a broker once, even if the producer has several connections to it
 					found[k].Brokers = append(found[k].Brokers, b.Name)
 				}
 			}

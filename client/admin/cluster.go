@@ -20,10 +20,11 @@ const (
 type Broker struct {
 	Cluster string `json:"cluster"`
 	Name    string `json:"broker"`
-	Addr    string `json:"address"` // host:port of its master
+	Addr    string `json:"address"` // host:port of the broker's master (leader)
 }
 
-// Brokers lists the brokers that the server knows. If the server is only a broker, the list contains just that broker.
+// Brokers lists the brokers that are registered with the name server. If the Client is connected to a broker that is not also a name
+// server, the list contains only that broker.
 func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	c.mu.Lock()
 	known := c.brokers
@@ -86,12 +87,12 @@ type Route struct {
 	Brokers []RouteBroker `json:"brokers"`
 }
 
-// RouteBroker is a broker that has a topic.
+// RouteBroker is one broker in a topic's [Route], with the topic's queue counts and permissions on that broker.
 type RouteBroker struct {
 	Broker
 	ReadQueues  int32 `json:"read_queues"`
 	WriteQueues int32 `json:"write_queues"`
-	Perm        int32 `json:"perm"` // PermRead, PermWrite
+	Perm        int32 `json:"perm"` // bitmask of PermRead and PermWrite
 }
 
 // Queue is one queue of a topic.
@@ -173,8 +174,9 @@ func (r Route) appendQueues(dst []Queue, b RouteBroker, n int32) []Queue {
 	return dst
 }
 
-// SendRoute is like Route, but for a topic that does not exist yet it returns the route of the auto-creation template, with fresh set.
-// Errors: ErrNotThere if there is no template either.
+// SendRoute returns the route for sending to a topic. If the topic does not exist yet, fresh is true, and the route is that of
+// [message.TopicAutoCreate], the template from which brokers create a topic on its first send. The error is ErrNotThere if neither the
+// topic nor the template exists.
 func (c *Client) SendRoute(ctx context.Context, topic string) (r Route, fresh bool, err error) {
 	r, err = c.Route(ctx, topic)
 	if !hasResponseCode(err, protocol.RespTopicNotExist) {

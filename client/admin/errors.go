@@ -8,17 +8,17 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// ErrNotThere is matched by errors that say that a topic, group or message does not exist.
+// ErrNotThere means that a topic, group or message does not exist. Test for it with errors.Is.
 var ErrNotThere = errors.New("does not exist")
 
 // Error is an error response from a server.
 type Error struct {
-	Request int32  // code of the request
+	Request int32  // the protocol's code for the type of the failed request
 	Server  string // address of the server that was asked
 	Code    int32  // response code
 	Remark  string // the server's error text
 
-	detail string // distinguishes errors that have the same code; see protocol.FieldDetail
+	detail string // MetaQ's sub-code of Code, such as protocol.DetailNoLeader
 }
 
 // Error returns the name and number of the response code, and the remark.

@@ -21,7 +21,8 @@ const (
 	failoverPause = 100 * time.Millisecond
 )
 
-// withFailover calls ask with a server's current address, and retries while another node may take over from that server.
+// withFailover calls ask with the current address of the server that was known at addr. If that server is unavailable, withFailover retries
+// for a limited time, with the next name server or with the broker's new leader.
 func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr string) error) error {
 	var first time.Time
 	for tries := 1; ; tries++ {
@@ -39,8 +40,9 @@ func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr st
 		var retryWindow time.Duration
 		if replicated {
 			retryWindow = failoverWindowInTimeouts * c.o.Timeout
-			// A node in a minority partition can refuse a new client before the client has learned that the brokers are replicated.
 		} else if errorDetail(err) == protocol.DetailNoLeader {
+			// "No leader" is retried even if the server is not known to be replicated. A new client may get this error from a node in
+			// a minority partition before the client has learned about the replicas.
 			retryWindow = c.o.Timeout
 		}
 		if addr == nameServerPlaceholder || replicated {
@@ -60,8 +62,8 @@ func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr st
 	}
 }
 
-// confirmedLeaderAddr returns the address for a request that must not be repeated. For a replicated broker, it first probes with a harmless
-// request until a leader responds.
+// confirmedLeaderAddr returns the address to which to send a request that must not be retried. For a replicated broker, it repeats a
+// read-only request until a leader responds, and returns that leader's address. For any other server, it returns addr.
 func (c *Client) confirmedLeaderAddr(ctx context.Context, addr string) (string, error) {
 	if _, replicated := c.currentAddr(addr); !replicated {
 		return addr, nil
@@ -77,7 +79,8 @@ func (c *Client) confirmedLeaderAddr(ctx context.Context, addr string) (string, 
 	return addr, err
 }
 
-// currentAddr returns the current address of the server once seen at addr, and whether that server belongs to a replicated cluster.
+// currentAddr translates an address that may be outdated: to the last known leader if addr belongs to a replicated broker, or to the name
+// server in use if addr is nameServerPlaceholder. replicated reports whether the server is part of a replicated cluster.
 func (c *Client) currentAddr(addr string) (at string, replicated bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +107,8 @@ func (c *Client) rotateNameServer(failed string) {
 	}
 }
 
-// recordLeaders records the addresses of replicated brokers from the body of a name server's response.
+// recordLeaders caches the leader addresses that it finds in body, a decoded route or cluster description from a name server. replicated
+// lists the names of the brokers that have replicas.
 func (c *Client) recordLeaders(replicated []string, body any) {
 	var brokers []protocol.BrokerData
 	switch body := body.(type) {
@@ -133,7 +137,7 @@ func (c *Client) isUnavailable(err error) bool {
 	return err != nil && c.conns != nil
 }
 
-// errorDetail returns the protocol.FieldDetail of an error response, or "".
+// errorDetail returns MetaQ's sub-code of an error response, such as protocol.DetailNoLeader, or "" if there is none.
 func errorDetail(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.detail
@@ -151,7 +155,8 @@ func isIdempotent(code int32) bool {
 	return true
 }
 
-// earlierAttemptExecuted reports whether the result of a retry shows that an earlier attempt of the request was executed.
+// earlierAttemptExecuted reports whether the result of a retried request shows that an earlier attempt has succeeded: the delayed message
+// is already recalled, or the offsets are already deleted.
 func earlierAttemptExecuted(code int32, answer *protocol.Command, err error) bool {
 	return errorDetail(err) == protocol.DetailRecalled || err == nil && code == protocol.ReqDeleteOffsets && answer.Code == protocol.RespQueryNotFound
 }

@@ -15,8 +15,8 @@ import (
 // Group is a consumer group with its configuration on each broker.
 type Group struct {
 	Name    string        `json:"group"`
-	ID      string        `json:"id,omitempty"`     // changes when the group is recreated; see [Topic.ID]
-	System  bool          `json:"system,omitempty"` // used internally by servers or tools
+	ID      string        `json:"id,omitempty"`     // differs after the group is deleted and created again, like [Topic.ID]
+	System  bool          `json:"system,omitempty"` // true for a group that servers or tools use internally
 	Brokers []GroupConfig `json:"brokers"`
 }
 
@@ -31,7 +31,7 @@ type GroupConfig struct {
 	RetryMaxTimes   int32  `json:"retry_max_times"` // retries before a message becomes a dead letter
 	NotifyChanges   bool   `json:"notify_changes"`  // members are notified when others join or leave
 	TimeoutMinutes  int32  `json:"consume_timeout_minutes"`
-	// Attributes contains RocketMQ's and MetaQ's group attributes, for example broadcast.progress.
+	// Attributes contains further settings of the group as name-value pairs, for example "broadcast.progress": "server".
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// original is the configuration as read from the broker, so that PutGroup preserves the settings that GroupConfig does not expose.
 	original protocol.SubscriptionGroupConfig
@@ -73,7 +73,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 				g = &Group{Name: name, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}
 				byName[name] = g
 			}
-			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // cleared, because PutGroup sends config back to the broker
+			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // so that PutGroup does not send the ID back to the broker
 			g.Brokers = append(g.Brokers, groupConfigFromWire(b.Name, config))
 		}
 	}
@@ -84,8 +84,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return groups, nil
 }
 
-// Group returns one group. It searches the list of groups, because a broker may create a group that is requested by name. Errors:
-// ErrNotThere.
+// Group returns one group, or ErrNotThere. It fetches all groups, because a request for one name could make the broker create that group.
 func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 	groups, err := c.Groups(ctx)
 	if err != nil {
@@ -99,8 +98,9 @@ func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 	return Group{}, fmt.Errorf("group %s %w", name, ErrNotThere)
 }
 
-// PutGroup creates or updates a group on the broker that config names, or on all brokers if it names none. Settings that GroupConfig does
-// not expose keep the values with which config was read. Only the attributes in config are sent; an empty value removes the attribute.
+// PutGroup creates or updates a group on the broker config.Broker, or on all brokers if that field is empty. If config was read from a
+// broker, the settings that GroupConfig has no field for keep the values that were read. Only the attributes in config are sent; an empty
+// value removes the attribute.
 func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) error {
 	brokers, err := c.namedOrAllBrokers(ctx, config.Broker)
 	if err != nil {
@@ -148,8 +148,8 @@ type Membership struct {
 	From          string         `json:"consume_from,omitempty"` // where a new group starts to consume
 	Members       []Member       `json:"members"`
 	Subscriptions []Subscription `json:"subscriptions"`
-	// Conflicts describes, in sentences, the settings on which members disagree and the effect on their messages. Apache RocketMQ reports
-	// none.
+	// Conflicts has a readable description of each setting that differs between the members, and of its effect on message delivery. Apache
+	// RocketMQ reports no conflicts.
 	Conflicts []string `json:"conflicts,omitempty"`
 }
 
@@ -158,9 +158,10 @@ type Member struct {
 	ClientID string   `json:"client_id"`
 	Addr     string   `json:"address"`
 	Language string   `json:"language"`
-	Version  int32    `json:"version"` // RocketMQ's version ordinal
+	Version  int32    `json:"version"` // the client's version, as an index into RocketMQ's list of releases
 	Brokers  []string `json:"brokers"` // the brokers to which the member is connected
-	// Protocol and Release are set by MetaQ for clients that do not use the classic protocol: for example "grpc", and the client's version.
+	// Protocol is the name of the member's protocol, for example "grpc", and Release is the version of its client library. MetaQ sets both
+	// only for members that do not use RocketMQ's classic TCP protocol.
 	Protocol string `json:"protocol,omitempty"`
 	Release  string `json:"release,omitempty"`
 }
@@ -191,10 +192,10 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 			return Membership{}, err
 		}
 		m.Type, m.Model, m.From = string(cc.ConsumeType), string(cc.MessageModel), string(cc.ConsumeFromWhere)
-		if m.Conflicts == nil { // all brokers have the same members
+		if m.Conflicts == nil { // one broker's conflicts suffice, because all brokers have the same members
 			m.Conflicts = cc.Conflicts
 		}
-		seen := map[string]int{} // processes with the same client ID are listed separately
+		seen := map[string]int{} // connections per client ID; each is listed as a member of its own
 		for _, conn := range cc.ConnectionSet {
 			seen[conn.ClientId]++
 			key := fmt.Sprint(conn.ClientId, "\x00", seen[conn.ClientId])
@@ -224,7 +225,7 @@ type QueueProgress struct {
 	Committed int64 `json:"committed"` // offset of the next message to be consumed
 	Max       int64 `json:"max"`       // offset of the next message to be stored
 	Lag       int64 `json:"lag"`
-	Lost      int64 `json:"lost,omitempty"` // messages deleted unconsumed by retention; only Apache RocketMQ counts them as lag
+	Lost      int64 `json:"lost,omitempty"` // messages that expired unconsumed; Lag includes them only with Apache RocketMQ
 	InFlight  int64 `json:"in_flight"`      // messages delivered to members but not yet committed
 	Last      int64 `json:"last,omitempty"` // when the last consumed message was stored, ms since 1970
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
-// httpGet fetches a JSON list that the classic protocol has no request for, over HTTP on the broker's port. what is the URL path.
+// httpGet fetches the URL path what from a broker's port over HTTP, and decodes the JSON response. It is used for the lists of delayed
+// messages and transactions, which RocketMQ's TCP protocol cannot request.
 func (c *Client) httpGet(ctx context.Context, b Broker, what string, query url.Values, into any) (err error) {
 	_ = c.withFailover(ctx, b.Addr, func(addr string) error {
 		b.Addr = addr
@@ -60,8 +61,9 @@ func (c *Client) httpGetOnce(ctx context.Context, b Broker, what string, query u
 	return nil
 }
 
-// doHTTPWithCredentials sends an HTTP request with the client's credentials. Basic authentication exposes the secret key, so the first attempt omits
-// the key. A second attempt has the key if the server responded with 401 or 403, or if Options.EnforceKey is set.
+// doHTTPWithCredentials sends an HTTP request with the client's token or access key. Basic authentication reveals the secret key, so the
+// request is first sent without the key. It is repeated with the key if the server responds with 401 or 403, or if Options.EnforceKey is
+// set.
 func (c *Client) doHTTPWithCredentials(client *http.Client, r *http.Request) (*http.Response, error) {
 	if c.o.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.o.Token)
@@ -77,5 +79,5 @@ func (c *Client) doHTTPWithCredentials(client *http.Client, r *http.Request) (*h
 	return client.Do(r)
 }
 
-// maxListItems is the maximum number of items in a list that a server returns.
+// maxListItems is the largest number of list items that the client decodes from an HTTP response.
 const maxListItems = 1 << 20

@@ -17,10 +17,11 @@ import (
 type Setting struct {
 	Name   string `json:"name"` // RocketMQ's name for the setting, if there is one
 	Value  string `json:"value"`
-	Source string `json:"source,omitempty"` // where the value comes from, in words; empty for Apache RocketMQ
+	Source string `json:"source,omitempty"` // readable text that says where the value was set; empty for Apache RocketMQ
 }
 
-// Settings is like Config, but returns a list sorted by name, with the source of each value and with the settings that only MetaQ has.
+// Settings returns a broker's settings, sorted by name. Unlike [Client.Config], it includes the source of each value, and the settings that
+// only MetaQ has.
 func (c *Client) Settings(ctx context.Context, addr string) (list []Setting, err error) {
 	err = c.callJSON(ctx, addr, protocol.ReqDescribeSettings, noHeader{}, &list)
 	if !hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
@@ -53,8 +54,9 @@ func (c *Client) DeleteOffsets(ctx context.Context, group, topic string) error {
 	return errNoOffsets
 }
 
-// Resend redelivers a dead letter to its own group only, with the same ID, body and properties, and a fresh attempt count. It returns the
-// retry topic that contains the copy. The dead letter is not removed, so a second call sends a second copy. Only MetaQ supports it.
+// Resend delivers a dead letter again, only to the consumer group that failed to consume it. The copy has the same ID, body and properties,
+// and its attempt count restarts. Resend returns the name of the retry topic that contains the copy. The dead letter is not removed, so a
+// second call sends a second copy. Only MetaQ supports Resend.
 func (c *Client) Resend(ctx context.Context, letter *Message) (topic string, err error) {
 	group, ok := strings.CutPrefix(letter.Topic, message.DLQPrefix)
 	if !ok {

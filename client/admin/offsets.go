@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// NoOffset is the committed offset of a group that has none.
+// NoOffset is the value reported as the committed offset of a group that has not committed an offset in a queue.
 const NoOffset = -1
 
 // GroupOffset is a group's committed offset in a queue, with the queue's offset range.
@@ -40,11 +40,11 @@ func (c *Client) Offsets(ctx context.Context, group, topic string) ([]GroupOffse
 	return offsets, nil
 }
 
-// MemberOf returns the name under which MetaQ stores the progress of one broadcast member (group attribute broadcast.progress). Pass it as
-// the group to Offsets, PlanReset and ApplyReset.
+// MemberOf returns the pseudo group name under which MetaQ stores the offsets of one member of a broadcasting group. MetaQ stores such
+// offsets if the group has the attribute broadcast.progress=server. Pass the name as the group to Offsets, PlanReset and ApplyReset.
 func MemberOf(group, client string) string { return group + "@" + client }
 
-// MembersIn lists the client IDs of a group's broadcast members for which the brokers store progress in a topic. See [MemberOf].
+// MembersIn lists the client IDs of those members of a broadcasting group whose offsets in a topic the brokers store. See [MemberOf].
 func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, 
 	return slices.Compact(ids), nil
 }
 
-// Bounds returns the offsets of the oldest message of a queue and of the next to be stored.
+// Bounds returns a queue's offset range: first is the offset of the oldest message, and next is the offset that the next message will get.
 func (c *Client) Bounds(ctx context.Context, q Queue) (first, next int64, err error) {
 	addr, err := c.queueAddr(ctx, q)
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error)
 	return h.Offset, err
 }
 
-// Place specifies a position that can be resolved in any queue: the start, the end, a time or an offset.
+// Place is a seek target that applies to any queue: the start, the end, a time or an offset. [Client.Find] converts it to an offset.
 type Place struct {
 	kind  placeKind
 	value int64
@@ -167,7 +167,7 @@ func AtTime(ms int64) Place { return Place{kind: placeTime, value: ms} }
 // AtOffset returns the Place of the message with the given offset.
 func AtOffset(offset int64) Place { return Place{kind: placeOffset, value: offset} }
 
-// Find resolves p to an offset in a queue. An offset outside the queue is an error.
+// Find returns the offset in queue q that the seek target p refers to. An offset outside the queue's range is an error.
 func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 	if p.kind == placeTime {
 		return c.OffsetAt(ctx, q, p.value)
@@ -179,7 +179,7 @@ func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 	return p.offsetInQueue(q, first, next)
 }
 
-// offsetInQueue returns the offset of p in a queue with the offsets first to next. p must not be a time.
+// offsetInQueue returns the offset that p refers to in a queue whose offsets range from first to next. p must not come from AtTime.
 func (p Place) offsetInQueue(q Queue, first, next int64) (int64, error) {
 	switch p.kind {
 	case placeEarliest:
@@ -198,11 +198,11 @@ type Reset struct {
 	Queue
 	From   int64 `json:"from"` // the currently committed offset, or NoOffset
 	To     int64 `json:"to"`
-	Replay int64 `json:"replay"` // messages that the group gets again, or for the first time if it has no offset
-	Skip   int64 `json:"skip"`   // messages that the group skips
+	Replay int64 `json:"replay"` // number of messages delivered again, or for the first time if From is NoOffset
+	Skip   int64 `json:"skip"`   // number of messages that the group skips
 }
 
-// newReset computes the effect of setting the committed offset to the given one.
+// newReset plans a change of the committed offset from o.Committed to the offset to, and counts the replayed or skipped messages.
 func newReset(o GroupOffset, to int64) Reset {
 	r := Reset{Queue: o.Queue, From: o.Committed, To: to}
 	from, to := max(o.Committed, o.Min), max(to, o.Min) // messages deleted by retention are neither replayed nor skipped
@@ -260,8 +260,10 @@ func (c *Client) PlanClone(ctx context.Context, from, to, topic string) ([]Reset
 	return plan, nil
 }
 
-// ApplyReset sets the offsets of a plan, and connected members continue from there. If a broker does not support resets, the offsets are
-// committed instead, and members can overwrite them. The same is done for a group that does not exist yet, which creates it.
+// ApplyReset carries out a plan from PlanReset or PlanClone, and connected members continue at the new offsets.
+//
+// If a broker does not support reset requests, ApplyReset commits the offsets as a consumer would, and connected members may overwrite
+// them. It also commits the offsets for a group that does not exist yet, which creates the group.
 func (c *Client) ApplyReset(ctx context.Context, group string, plan []Reset) error {
 	for _, r := range plan {
 		_, err := c.call(ctx, r.addr, protocol.ReqInvokeBrokerToResetOffset, &protocol.ResetOffsetRequest{

@@ -17,10 +17,11 @@ var ErrPipelineFailed = errors.New("an earlier send has failed")
 // leaderCheckIdleTime is the idle time after which a pipeline checks that a broker still has the same leader.
 const leaderCheckIdleTime = time.Second
 
-// Pipeline sends without waiting for the answers to earlier sends. Each queue stores its messages in the order of the calls to Start.
-// The caller bounds the number of pending sends. Only one goroutine may call Start.
+// Pipeline sends messages without waiting for the responses to earlier sends. Each queue stores its messages in the order of the calls to
+// Start. The caller must limit the number of pending sends. Only one goroutine may call Start.
 //
-// Apache RocketMQ serves the requests of a connection in parallel. With such a broker, each queue has only one pending send.
+// Apache RocketMQ processes the requests of a connection in parallel. To keep the order with such a broker, Start waits for the previous
+// send to the same queue.
 type Pipeline struct {
 	c       *Client
 	brokers map[string]*pipelineBroker
@@ -33,8 +34,8 @@ type pipelineBroker struct {
 	conn       *remoting.Client
 	lastUsed   time.Time
 	pending    atomic.Int64
-	orderKnown bool                   // the broker has been asked for the value of ordered
-	ordered    bool                   // the broker stores the sends of a connection in the order of their arrival
+	orderKnown bool                   // true once the broker has said whether it keeps sends in order
+	ordered    bool                   // true if the broker stores a connection's sends in arrival order
 	lastSends  map[int32]*PendingSend // the latest send to each queue, by queue ID
 }
 
@@ -48,13 +49,14 @@ type PendingSend struct {
 // Done returns a channel that is closed when the response has arrived, or [Options.Timeout] has passed.
 func (s *PendingSend) Done() <-chan struct{} { return s.done }
 
-// Wait returns the result, as [Client.Send] does.
+// Wait blocks until the send has finished, and returns the same results as [Client.Send].
 func (s *PendingSend) Wait() ([]Sent, error) {
 	<-s.done
 	return s.sent, s.err
 }
 
-// InDoubt waits for the result, and reports whether the messages may be stored although the send has failed.
+// InDoubt blocks until the send has finished. It reports whether the send failed in a way that leaves unknown whether the messages are
+// stored, for example by a timeout.
 func (s *PendingSend) InDoubt() bool {
 	<-s.done
 	e, answered := errors.AsType[*Error](s.err)
@@ -64,7 +66,8 @@ func (s *PendingSend) InDoubt() bool {
 // Pipeline returns a new [Pipeline].
 func (c *Client) Pipeline() *Pipeline { return &Pipeline{c: c, brokers: map[string]*pipelineBroker{}} }
 
-// Start begins to send messages to a queue, several as one batch. If it returns an error, none of the messages is stored.
+// Start sends messages to a queue, as one batch if there are several, and does not wait for the response. If Start returns an error, none
+// of the messages is stored.
 func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*PendingSend, error) {
 	r, err := newSendRequest(q, messages)
 	if err != nil {
@@ -98,7 +101,8 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	return s, nil
 }
 
-// connectBroker returns the connection for a queue. The connection changes only while no send is pending on it, so no send overtakes another.
+// connectBroker returns the pipeline's state for the broker of queue q, connected to the broker's leader. It replaces the connection only
+// while no send is pending, so that sends are not reordered.
 func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineBroker, error) {
 	b := p.brokers[q.Broker]
 	if b == nil {
@@ -113,7 +117,7 @@ func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineBroker,
 		addr, err = p.c.confirmedLeaderAddr(ctx, addr)
 	}
 	if err == nil {
-		b.addr, b.orderKnown = addr, b.orderKnown && addr == b.addr // another node may run an older release
+		b.addr, b.orderKnown = addr, b.orderKnown && addr == b.addr // a new leader may be an older release that reorders sends
 		b.conn, err = p.c.connTo(ctx, b.addr)
 	}
 	return b, err
@@ -145,7 +149,8 @@ func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineBroker, q Q
 	}
 }
 
-// headerWithBoolField wraps a header and sets one extra boolean field, which asks a MetaQ server for information that RocketMQ does not return.
+// headerWithBoolField wraps a request header and sets one additional field to true. Such a field asks a MetaQ server for information that
+// RocketMQ does not return.
 type headerWithBoolField struct {
 	requestHeader
 	field string

@@ -8,15 +8,15 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Records is the result of [Client.PullRecords], in the stored encoding.
+// Records contains the undecoded messages that [Client.PullRecords] has read from a queue, and the queue's offset range.
 type Records struct {
 	Bytes    []byte // concatenated records, for [message.Record.Parse]
 	Next     int64  // offset for the next pull
 	Min, Max int64  // offsets of the oldest message and of the next message to be stored
-	Moved    bool   // the requested offset is outside the queue, or the group's offset was reset to Next
+	Moved    bool   // true if the requested offset is outside the queue, or if the group's offset was reset to Next
 }
 
-// Bits of a pull's sysFlag.
+// Bits of the header field sysFlag of a pull request.
 const (
 	pullFlagLongPoll        = 2
 	pullFlagHasSubscription = 4

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Runtime returns a broker's runtime statistics (rates, totals and positions) under RocketMQ's names.
+// Runtime returns a broker's runtime statistics, such as message rates and totals. The keys are RocketMQ's names for the statistics.
 func (c *Client) Runtime(ctx context.Context, addr string) (map[string]string, error) {
 	var t protocol.KVTable
 	if err := c.callJSON(ctx, addr, protocol.ReqGetBrokerRuntimeInfo, noHeader{}, &t); err != nil {
@@ -17,7 +17,7 @@ func (c *Client) Runtime(ctx context.Context, addr string) (map[string]string, e
 	return t.Table, nil
 }
 
-// Config returns a broker's settings under RocketMQ's names.
+// Config returns a broker's settings. The keys are RocketMQ's names for the settings.
 func (c *Client) Config(ctx context.Context, addr string) (map[string]string, error) {
 	answer, err := c.call(ctx, addr, protocol.ReqGetBrokerConfig, noHeader{}, nil)
 	if err != nil {
@@ -26,7 +26,8 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 	return parseProperties(string(answer.Body)), nil
 }
 
-// SetConfig changes settings of a broker; the change survives a restart. With MetaQ, the value "unset" reverts such a change.
+// SetConfig changes settings of a broker; the change survives a restart. With MetaQ, the value "unset" undoes an earlier SetConfig of that
+// setting.
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
 	answer, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 	if err == nil {

@@ -19,7 +19,7 @@ type Topic struct {
 	// ID changes when the topic is deleted and recreated. It is empty for system topics, for topics created by an older release, and in
 	// Apache RocketMQ.
 	ID      string        `json:"id,omitempty"`
-	System  bool          `json:"system,omitempty"` // used internally by the servers
+	System  bool          `json:"system,omitempty"` // true for a topic that the servers use internally
 	Brokers []TopicConfig `json:"brokers"`          // empty if no available broker has the topic
 }
 
@@ -28,12 +28,12 @@ type TopicConfig struct {
 	Broker      string            `json:"broker"`
 	ReadQueues  int32             `json:"read_queues"`
 	WriteQueues int32             `json:"write_queues"`
-	Perm        int32             `json:"perm"` // PermRead, PermWrite
+	Perm        int32             `json:"perm"` // bitmask of PermRead and PermWrite
 	Order       bool              `json:"order,omitempty"`
 	MultiTag    bool              `json:"multi_tag,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
-	// StoredQueues counts all queues, including those that are no longer readable or writable. It is 0 if the broker reports neither this
-	// count nor topic IDs. PutTopic ignores it.
+	// StoredQueues counts all queues of the topic, including those that are no longer readable or writable. It is 0 if the broker does not
+	// report the count, as with Apache RocketMQ. PutTopic ignores this field.
 	StoredQueues int32 `json:"stored_queues,omitempty"`
 	sysFlag      int32
 }
@@ -45,7 +45,7 @@ func topicConfigFromWire(broker string, t *protocol.TopicConfig) TopicConfig {
 	}
 }
 
-// addBrokerConfig adds the topic's configuration on one broker.
+// addBrokerConfig appends the topic's configuration on one broker to t.Brokers, and sets t.ID if that is still empty.
 func (t *Topic) addBrokerConfig(broker string, config *protocol.TopicConfig) {
 	t.ID, t.Brokers = cmp.Or(t.ID, config.ID), append(t.Brokers, topicConfigFromWire(broker, config))
 }
@@ -75,7 +75,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		topic(name)
 	}
 	for _, b := range brokers {
-		// System topics are named after each broker and each cluster, and each cluster has a reply topic.
+		// RocketMQ also has system topics with the name of each broker and of each cluster, and one reply topic per cluster.
 		system[b.Name], system[b.Cluster], system[message.ReplyTopic(b.Cluster)] = true, true, true
 		var w protocol.TopicConfigWrapper
 		h := headerWithBoolField{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
@@ -117,7 +117,7 @@ func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error
 		}
 		config, err := c.fetchTopicConfig(ctx, b.Addr, name)
 		if hasResponseCode(err, protocol.RespTopicNotExist) {
-			continue // the route is stale, or belongs to a topic that is created on first use
+			continue // the route lists this broker, but the topic was deleted there or is not yet auto-created
 		}
 		if err != nil {
 			return Topic{}, err
@@ -139,8 +139,8 @@ func (c *Client) fetchTopicConfig(ctx context.Context, addr, topic string) (*pro
 	return &config.TopicConfig, nil
 }
 
-// PutTopic creates or updates a topic on the broker that config names, or on all brokers if it names none. Only the attributes in config
-// are sent; an empty value removes the attribute. A MetaQ cluster keeps a new ordered topic with one queue on a single shard.
+// PutTopic creates or updates a topic on the broker config.Broker, or on all brokers if that field is empty. Only the attributes in config
+// are sent; an empty value removes the attribute. A MetaQ cluster creates an ordered topic that has one queue on a single shard only.
 func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) error {
 	brokers, err := c.namedOrAllBrokers(ctx, config.Broker)
 	if err != nil {
@@ -158,7 +158,8 @@ func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) 
 	return c.sendChangeToBrokers(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
 }
 
-// encodeAttributeChanges encodes attributes as a comma-separated list: +key=value to set one, and -key to remove one with an empty value.
+// encodeAttributeChanges encodes attributes as a comma-separated list. An attribute with a value becomes +key=value, which sets it. An
+// attribute with an empty value becomes -key, which removes it.
 func encodeAttributeChanges(attributes map[string]string) string {
 	var changes []string
 	for _, k := range slices.Sorted(maps.Keys(attributes)) {
@@ -193,7 +194,7 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 // DeleteTopicOn deletes a topic with its messages and offsets from the named broker only, or from all brokers if broker is empty. Errors:
 // ErrNotThere.
 func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
-	if message.IsRetryTopic(name) { // a retry topic has a route even before it exists
+	if message.IsRetryTopic(name) { // check that the topic exists: a retry topic has a route even before it is created
 		if _, err := c.Topic(ctx, name); err != nil {
 			return err
 		}
@@ -231,7 +232,7 @@ func (c *Client) DeleteRoute(ctx context.Context, name string) error {
 type QueueStats struct {
 	Queue
 	Min  int64 `json:"min"`            // offset of the oldest message
-	Max  int64 `json:"max"`            // offset of the next message
+	Max  int64 `json:"max"`            // offset of the next message to be stored
 	Last int64 `json:"last,omitempty"` // when the newest message was stored, ms since 1970; 0: never
 }
 
@@ -246,7 +247,7 @@ func (c *Client) TopicStats(ctx context.Context, name string) ([]QueueStats, err
 		var t protocol.TopicStatsTable
 		err := c.callJSON(ctx, b.Addr, protocol.ReqGetTopicStatsInfo, &protocol.GetTopicStatsInfoRequest{Topic: name}, &t)
 		if errors.Is(err, ErrNotThere) {
-			continue // the route is stale
+			continue // the route lists this broker, but the broker no longer has the topic
 		}
 		if err != nil {
 			return nil, err

@@ -14,28 +14,28 @@ type TrackState string
 
 // The consumption states.
 const (
-	TrackConsumed     TrackState = "consumed"     // the group's offset is beyond the message
-	TrackFiltered     TrackState = "filtered"     // the group's offset is beyond the message, but its filter excludes it
+	TrackConsumed     TrackState = "consumed"     // the group's committed offset is past the message
+	TrackFiltered     TrackState = "filtered"     // the group's committed offset is past the message, which the filter excludes
 	TrackPulled       TrackState = "pulled"       // a member has pulled the message, but the group has not committed it
 	TrackNotYet       TrackState = "not-yet"      // no member has pulled the message
 	TrackOffline      TrackState = "offline"      // the message is not consumed, and no member is connected
 	TrackBroadcasting TrackState = "broadcasting" // the group broadcasts, so only its members know their progress
-	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed the message; only from MetaQ's HTTP API
+	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed the message; reported only by MetaQ's HTTP API
 )
 
-// Track is the consumption status of a message in one group.
+// Track says whether one consumer group has consumed a certain message, with the offsets and the filter that show it.
 type Track struct {
 	Group      string     `json:"group"`
 	State      TrackState `json:"state"`
 	Members    int        `json:"members"`              // number of connected members
 	Committed  int64      `json:"committed"`            // offset of the next message that the group consumes in the message's queue
-	Pulled     int64      `json:"pulled"`               // offset of the next message that members pull from that queue
+	Pulled     int64      `json:"pulled"`               // offset of the next message that members pull from the message's queue
 	Expression string     `json:"expression,omitempty"` // the group's filter for the topic
-	Problem    string     `json:"problem,omitempty"`    // why the expression cannot be evaluated
+	Problem    string     `json:"problem,omitempty"`    // error text if the filter in Expression is invalid
 }
 
-// Track returns the consumption status of a message in each group that consumes its topic. It evaluates the filters that the members have
-// now.
+// Track reports, for each group that consumes the topic of m, whether the group has consumed m. It evaluates the groups' current filters,
+// which may differ from the filters at the time of delivery.
 func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	brokers, err := c.namedOrAllBrokers(ctx, m.Broker)
 	if err != nil {
@@ -94,8 +94,8 @@ func (c *Client) trackInGroup(ctx context.Context, b Broker, m *Message, group s
 	return t, nil
 }
 
-// deriveState derives the TrackState of the message at offset. It checks the committed offset before the member count, so a consumed message
-// stays consumed after all members have disconnected.
+// deriveState returns the TrackState of the message at offset; wanted is true if the group's filter accepts the message. The committed
+// offset is checked before the member count, so a consumed message stays consumed after all members have disconnected.
 func (t *Track) deriveState(offset int64, wanted, broadcasting bool) TrackState {
 	switch {
 	case broadcasting:

@@ -13,8 +13,8 @@ import (
 
 var compressionNames = map[int32]string{0: "ZLIB", message.FlagCompressionZLIB: "ZLIB", message.FlagCompressionLZ4: "LZ4", message.FlagCompressionZSTD: "ZSTD"}
 
-// decompressBody decompresses a record's body. If that fails, or the byte budget in *budget is used up, it returns the body unchanged with the name
-// of its compression.
+// decompressBody returns a record's decompressed body, and subtracts its size from *budget. If decompression fails or *budget is not
+// positive, it returns the compressed body, and packed names the compression algorithm.
 func decompressBody(r *message.Record, budget *int) (body []byte, packed string) {
 	body = bytes.Clone(r.Body)
 	if r.SysFlag&message.FlagCompressed == 0 {

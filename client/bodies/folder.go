@@ -17,7 +17,8 @@ import (
 // Folder is a client.BodyStore that stores each body in a file.
 type Folder struct{ path string }
 
-// Dir returns a store in the folder at path, which producers and consumers must share. The folder is created if necessary.
+// Dir returns a store that keeps message bodies as files in the folder at path, and creates the folder if necessary. Producers and
+// consumers must have access to the same folder.
 func Dir(path string) (*Folder, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("make folder for bodies: %w", err)
@@ -25,7 +26,7 @@ func Dir(path string) (*Folder, error) {
 	return &Folder{path}, nil
 }
 
-// Put writes a body atomically, so that a crash leaves no partial body.
+// Put writes a message body to a file and returns a reference for [Folder.Get]. The write is atomic, so a crash leaves no partial body.
 func (f *Folder) Put(_ context.Context, id string, body []byte) (ref string, err error) {
 	if !filepath.IsLocal(id) || filepath.Base(id) != id {
 		return "", fmt.Errorf("body %q: the id is no file name", id)

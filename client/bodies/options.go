@@ -31,7 +31,7 @@ func WithKeys(get func(context.Context) (Keys, error)) Option {
 // system's authorities and obeys HTTPS_PROXY.
 func WithTransport(t http.RoundTripper) Option { return func(o *options) { o.s3.Transport = t } }
 
-// credentialsProvider is a credentials.Provider that calls the function for each request. A nil keySource makes requests anonymous.
+// credentialsProvider adapts the function given to WithKeys to minio's credentials.Provider. If it is nil, requests are anonymous.
 type credentialsProvider func(context.Context) (Keys, error)
 
 func (credentialsProvider) IsExpired() bool { return true }
@@ -49,7 +49,7 @@ func (get credentialsProvider) RetrieveWithCredContext(cc *credentials.CredConte
 	if cc != nil && cc.Context != nil {
 		ctx = cc.Context
 	}
-	// Concurrent requests share one call of get, so no request's deadline ends the call. It needs its own timeout.
+	// The call of get needs its own timeout: concurrent S3 requests share the call, so their deadlines do not apply to it.
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	keys, err := get(ctx)

@@ -21,7 +21,7 @@ type Bucket struct {
 	name string
 }
 
-// S3 is [NewBucket] with keys that never change.
+// S3 returns a store in an existing S3 bucket, like [NewBucket], with a fixed access key and secret key.
 func S3(address, accessKey, secretKey string) (*Bucket, error) {
 	return NewBucket(address, WithKeys(func(context.Context) (Keys, error) { return Keys{Access: accessKey, Secret: secretKey}, nil }))
 }
@@ -50,8 +50,8 @@ func NewBucket(address string, opts ...Option) (*Bucket, error) {
 // safeObjectName matches the object names that every service stores unchanged, even a service that keeps objects as files.
 var safeObjectName = regexp.MustCompile(`^[\w-][\w.-]{0,254}$`)
 
-// Put stores a body. The object is named after id if that consists of at most 255 letters, digits, dots, hyphens and underscores, and
-// otherwise after a hash of id.
+// Put stores a message body as an object and returns the object's name. The name is id, if id has at most 255 letters, digits, dots,
+// hyphens and underscores, and does not begin with a dot. Otherwise the name is a hash of id.
 func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, err error) {
 	if !safeObjectName.MatchString(id) {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))

@@ -48,10 +48,10 @@ func (o *Observer) messageAttributes(operation attribute.KeyValue, m *client.Mes
 	case m.OrderKey != "":
 		return append(all, semconv.MessagingRocketMQMessageTypeFifo)
 	}
-	return all // no message type: an observer cannot tell a normal message from a transactional one
+	return all // omit the message type attribute: an observer cannot tell normal from transactional messages
 }
 
-// originalMessage reconstructs, as far as possible, the message that the producer sent from a delivery.
+// originalMessage uses a delivery to reconstruct, as far as possible, the message that the producer sent.
 func originalMessage(d *client.Delivery) client.Message {
 	number := func(name string) (n int64) {
 		if value := d.Property(name); value != "" {
@@ -74,7 +74,8 @@ func originalMessage(d *client.Delivery) client.Message {
 	return m
 }
 
-// appendIDAndQueueAttributes appends the message's ID, queue and broker, if known. The broker is needed because each broker numbers its queues from 0.
+// appendIDAndQueueAttributes appends span attributes for the message's ID, queue and broker, if known. The broker is needed because each
+// broker numbers its queues from 0.
 func appendIDAndQueueAttributes(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
 	if id != "" {
 		all = append(all, semconv.MessagingMessageID(toValidUTF8(id)))
@@ -85,7 +86,8 @@ func appendIDAndQueueAttributes(all []attribute.KeyValue, id string, q client.Qu
 	return all
 }
 
-// errorTypes gives the attribute error.type for sentinel errors, whose Go types do not tell them apart. The first match is used.
+// errorTypes maps sentinel errors to values of the span attribute error.type. The usual value, the Go type's name, would not distinguish
+// these errors. The first match is used.
 var errorTypes = []struct {
 	err  error
 	name string

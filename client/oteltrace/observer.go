@@ -86,8 +86,8 @@ func (o *Observer) extractSpanContext(properties propagation.TextMapCarrier) tra
 	return trace.SpanContextFromContext(o.propagator.Extract(context.Background(), properties))
 }
 
-// Sending starts the producer span of a send. If the message already carries a trace context, that context is kept, and the span is a
-// client span with a link to it.
+// Sending implements client.Observer: it starts a span of the kind producer, and writes the span's context into the message. If the message
+// already has a trace context, Sending leaves that context unchanged, and starts a span of the kind client that links to it.
 func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set func(name, value string)) func(client.Sent, error) {
 	kind, carried := trace.SpanKindProducer, o.extractSpanContext(propagation.MapCarrier(m.Properties))
 	var links []trace.Link
@@ -105,7 +105,7 @@ func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set
 	}
 }
 
-// Handling starts the consumer span of a handler call.
+// Handling implements client.Observer: it starts a span of the kind consumer for one call of a message handler.
 func (o *Observer) Handling(ctx context.Context, group string, d *client.Delivery) (context.Context, func(error)) {
 	ambient := trace.LinkFromContext(ctx)
 	ctx = o.propagator.Extract(ctx, deliveryCarrier{d})

@@ -33,7 +33,7 @@ func New() *Metrics {
 	}
 }
 
-// Watch adds a client's own statistics to the metrics. Their last values remain after the client is closed.
+// Watch exports the counters of a client's [client.Stats] as metrics. After the client is closed, the metrics keep its last values.
 func (m *Metrics) Watch(c *client.Client) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,12 +13,15 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Advance records ms as handled in tx, and returns the messages that were not handled before. The caller applies their effects in the same
-// transaction. Messages of one queue must be in order. Advance waits for other transactions that have advanced the same queues.
+// Advance moves the stored offsets past the messages ms, within the transaction tx, and returns those messages that were not handled
+// before. The caller processes the returned messages in the same transaction. The messages of each queue must be in offset order. Advance
+// blocks while another open transaction has advanced one of the same queues.
 //
 // Errors: [ErrOvertaken], client.ErrInvalid. After any error, roll the transaction back. After a rollback, pass the same messages again
-// before later ones, because a later message marks all earlier ones as handled. Run the transaction with [sqldb.Dialect.Within], which
-// detects an ignored MySQL deadlock.
+// before later ones, because a later message marks all earlier ones as handled.
+//
+// Run the transaction with [sqldb.Dialect.Within]. MySQL rolls a transaction back on a deadlock, and Within detects that rollback even if
+// the caller has ignored the error.
 func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) ([]*client.Delivery, error) {
 	next, last := map[client.Queue]int64{}, map[client.Queue]int64{}
 	for _, m := range ms {
@@ -27,13 +30,13 @@ func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Deliver
 		}
 		last[m.Queue] = m.Offset
 	}
-	order := slices.SortedFunc(maps.Keys(last), func(a, b client.Queue) int { // a fixed lock order prevents deadlocks
+	order := slices.SortedFunc(maps.Keys(last), func(a, b client.Queue) int { // lock the rows in a fixed order to prevent deadlocks
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.ID, b.ID))
 	})
 	for _, q := range order {
 		from, err := p.raiseOffset(ctx, tx, q, last[q]+1)
 		switch {
-		// In SQLite a conflict does not imply another reader of the queue, because any writer locks the whole database.
+		// A lock conflict means that another consumer is advancing this queue, except in SQLite, where any writer locks the whole database.
 		case sqldb.Conflict(err) && p.d != sqldb.SQLite:
 			return nil, fmt.Errorf("%v: %w: %w", q, ErrOvertaken, err)
 		case err != nil:
@@ -50,10 +53,11 @@ func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Deliver
 	return fresh, nil
 }
 
-// lockClauses contains each dialect's endings of an INSERT and a SELECT that leave the row locked, whether or not it existed before.
+// lockClauses contains, for each SQL dialect, the clauses to append to an INSERT and to the following SELECT. Together, the two statements
+// create a queue's row if it is missing, and lock the row.
 var lockClauses = [...]struct{ insert, read string }{
 	sqldb.Postgres: {"ON CONFLICT DO NOTHING", " FOR UPDATE"},
-	// INSERT IGNORE would take a shared lock, so two writers would deadlock.
+	// MySQL uses a no-op update: INSERT IGNORE would take a shared lock, and two writers would then deadlock.
 	sqldb.MySQL:  {"ON DUPLICATE KEY UPDATE queue = queue", " FOR UPDATE"},
 	sqldb.SQLite: {"ON CONFLICT DO NOTHING", ""},
 }

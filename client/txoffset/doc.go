@@ -13,15 +13,15 @@
 //
 // # Guarantees
 //
-// A message is passed to the function until one transaction commits, and never afterwards. This is also true during a rebalance: two
-// members that briefly read the same queue cannot both commit. The messages of a queue arrive in order.
+// [Progress.Each] passes a message to its callback until one transaction with that message commits, and never afterwards. This is also true
+// during a rebalance: two members that briefly read the same queue cannot both commit. The messages of a queue arrive in order.
 //
-// The package works only with a Puller. A Consumer runs its handlers concurrently, so no single offset describes their progress; use
-// package dedup there.
+// The package works only with a client.Puller. A client.Consumer runs its handlers concurrently, so no single offset describes their
+// progress; use package dedup with a Consumer.
 //
 // # Table
 //
 // The table metaq_offsets has one row for each group and queue, with the next offset. [Table] changes the name.
 //
-// Goroutines: none. Files: none.
+// The package starts no goroutines and writes no files.
 package txoffset

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// ErrOvertaken means that another reader has just processed the same offsets. Roll the transaction back and retry it.
+// ErrOvertaken means that another consumer of the group has concurrently processed the same messages. Roll the transaction back and retry.
 var ErrOvertaken = errors.New("another reader has handled the messages")
 
 // Progress stores the offsets of a consumer group in a database table. It is safe for concurrent use.
@@ -86,7 +86,8 @@ func (p *Progress) storedName(name string) string {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(name)))
 }
 
-// Offset returns the offset at which to continue a queue. Pass it to [client.FromOwn].
+// Offset returns the stored offset of the next message to consume in a queue. known is false if none is stored. Pass this method to
+// [client.FromOwn], so that a Puller starts at the stored offsets.
 func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, known bool, err error) {
 	err = p.d.QueryCommitted(ctx, p.db, func(scan func(...any) error) error { known = true; return scan(&offset) },
 		"SELECT following FROM "+p.table+whereQueue, p.rowKey(q)...)
@@ -96,8 +97,8 @@ func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, kn
 	return offset, known, nil
 }
 
-// Forget deletes the stored offsets of a topic. Call it after a topic was deleted and recreated, because its offsets restart at 0 and would
-// count as handled. To replay a topic, stop the readers, call Forget, and reset the group's offsets on the server.
+// Forget deletes the stored offsets of a topic. Call it after the topic was deleted and recreated: the new messages start at offset 0, and
+// would be skipped as already handled. To replay a topic, stop the consumers, call Forget, and reset the group's offsets on the server.
 func (p *Progress) Forget(ctx context.Context, topic string) error {
 	if _, err := p.d.Exec(ctx, p.db, "DELETE FROM "+p.table+" WHERE consumers = ? AND topic = ?", p.storedName(p.group), p.storedName(topic)); err != nil {
 		return fmt.Errorf("forget offsets of %s: %w", topic, err)
@@ -105,9 +106,9 @@ func (p *Progress) Forget(ctx context.Context, topic string) error {
 	return nil
 }
 
-// Each polls for at most n messages, calls do with them in a transaction, and commits it. Conflicts are retried as by [sqldb.Retry]. After
-// an error or a panic, the next call gets the uncommitted messages again. do is not called if other readers have already handled all the
-// messages.
+// Each processes one batch: it polls at most n messages, and calls do with them in a database transaction that also stores the new offsets.
+// Deadlocks and serialization failures are retried with [sqldb.Retry]. After an error or a panic, the next call gets the uncommitted
+// messages again. do is not called if other consumers have already handled all the messages.
 func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) error) (err error) {
 	if from == nil || do == nil {
 		return fmt.Errorf("txoffset: %w: Each needs a puller and a function", client.ErrInvalid)
