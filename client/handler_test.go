@@ -116,6 +116,22 @@ func TestABodyOfAnotherTypeIsADeadLetter(t *testing.T) {
 	require.Equal(t, []string{"seven"}, bodiesIn(srv, "%DLQ%G"))
 }
 
+func TestStatsCountTheConsumedMessagesOfEachKindOfConsumer(t *testing.T) {
+	srv := serverWith(t, 1, "a", "b", "c")
+	fail := func(context.Context, *client.Delivery) error { return client.DeadLetter(context.Canceled) }
+	unordered, ordered, pulling := quiet(t, srv.Addr()), quiet(t, srv.Addr()), quiet(t, srv.Addr())
+	must(unordered.Consumer("U", fail, client.Subscribe("T", ""), client.FromFirst()))
+	must(ordered.Consumer("O", fail, client.Subscribe("T", ""), client.FromFirst(), client.Ordered()))
+	p := must(pulling.Puller("P", client.Subscribe("T", ""), client.FromFirst()))
+	for polled := 0; polled < 3; {
+		polled += len(must(p.Poll(within(t), 3)))
+	}
+	require.NoError(t, p.Commit(within(t)))
+	for _, c := range []*client.Client{unordered, ordered, pulling} {
+		require.Eventually(t, func() bool { return c.Stats().Consumed == 3 }, limit, 10*time.Millisecond)
+	}
+}
+
 func TestADeliveryPrintsItself(t *testing.T) {
 	c := quiet(t, serverWith(t, 1).Addr())
 	must(producer(t, c).Send(within(t), &client.Message{Topic: "T", ID: "id-7", Tag: "paid", Keys: []string{"k"}, Body: []byte("secret")}))

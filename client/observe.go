@@ -8,6 +8,7 @@ import (
 
 // Observer is notified of every message that a client sends or handles, for tracing and metrics. Its methods are called concurrently, and
 // block the send or handler until they return. See packages client/oteltrace and client/prom, and the option [WithTrace].
+// A [Puller] has no handler, so its messages are not observed.
 type Observer interface {
 	// Sending is called before a producer of the given group sends m. set adds a property to the message. If done is not nil, it is called
 	// once with the result of the send.

@@ -118,6 +118,7 @@ func (k *Consumer) applyOrderedHandlerResult(l *assignedQueue, it fetchedMessage
 		if l.sendBackToBroker(d, -1, err) != nil {
 			return 0, false
 		}
+		k.m.stats.consumed.Add(1)
 		l.markFinished(it)
 		return 0, true
 	}

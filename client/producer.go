@@ -218,7 +218,8 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	return cluster.Unanswered(k.Oneway(p.signedRequest(send)))
 }
 
-// SendBatch sends messages of one topic in one request. The server stores all or none. Delayed messages are not allowed.
+// SendBatch sends messages in one request, and the server stores all or none. The messages must have the same topic and OrderKey, and no
+// delay.
 func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()

@@ -192,6 +192,7 @@ func (p *Puller) markPolledAsConsumed() (assignedQueues []*assignedQueue) {
 	p.polled = nil
 	p.mu.Unlock()
 	for _, s := range out {
+		p.m.stats.consumed.Add(int64(s.to - s.from))
 		s.assigned.fetched.Done(s.fetchedBatch, s.from, s.to)
 		if !slices.Contains(assignedQueues, s.assigned) {
 			assignedQueues = append(assignedQueues, s.assigned)

@@ -77,7 +77,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	}
 }
 
-// Reply answers a message that was sent with [Producer.Request], or as a request by another RocketMQ client. m must have no topic.
+// Reply answers a message that was sent with [Producer.Request], or as a request by another RocketMQ client. The topic of m is ignored.
 func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (err error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()

@@ -22,7 +22,7 @@ type Stats struct {
 	Resent   int64 // send attempts that were retries
 	InFlight int64 // messages that are being sent now
 	Received int64 // messages that were fetched
-	Consumed int64 // messages whose handling is finished
+	Consumed int64 // messages that were handled, acknowledged or polled, or that a Consumer has returned to the broker after a failure
 	Failed   int64 // handler calls that failed
 	Stuck    int64 // handlers that ran longer than StuckAfter
 }
