@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -160,7 +161,7 @@ func (c *connection) notify(a Answer) {
 	select {
 	case c.notices <- a:
 	default:
-		c.Interrupt()
+		c.Abort(frontend.BadRequest(errors.New("the client does not read its notices")))
 	}
 }
 
