@@ -15,6 +15,7 @@ import (
 )
 
 func TestConnect(t *testing.T) {
+	t.Setenv("NAMESRV_ADDR", "")
 	_, err := Connect(t.Context(), "", Options{})
 	require.ErrorContains(t, err, "no server given")
 	_, err = Connect(t.Context(), "127.0.0.1:1;127.0.0.1:2", Options{})

@@ -28,6 +28,7 @@ type Options struct {
 	// Dial opens the connections. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// AccessKey and SecretKey sign all requests, for servers with access control.
+	// [Client.Timers] and [Client.Transactions] use HTTP, which sends the secret key itself, so set TLS for those calls.
 	AccessKey, SecretKey string
 	// EnforceKey makes a MetaQ server check the permissions of AccessKey, even if the server also accepts anonymous requests.
 	EnforceKey bool

@@ -97,6 +97,8 @@ type Consumed struct {
 
 // ConsumeNow makes a group member consume one message immediately, even if the message's queue is not assigned to that member. No offset is
 // committed. id is the message's [Message.OffsetID]. It returns an [*Error] if the member is not connected or does not respond.
+//
+// If there are several brokers, the request and its credentials go to the address in the ID, so pass only IDs from a source that you trust.
 func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Consumed, error) {
 	host, _, err := message.ParseOffsetID(id)
 	if err != nil {
