@@ -108,6 +108,15 @@ func TestTheRestOfABatchIsStoredByTheNextLeader(t *testing.T) {
 	c.requireCounted("t", 0, count+1)
 }
 
+func TestTheRestOfABatchIsStoredByALeaderWithLargerEntries(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 1, nil).dial().create("t", 1)
+	c.send("t", 0, counted(0, 10)) // as an earlier leader with smaller entries has left the log
+	require.Zero(t, c.send("t", 0, counted(0, 30)))
+	require.EqualValues(t, 30, c.send("t", 0, counted(30, 1)))
+	c.requireCounted("t", 0, 31)
+}
+
 func TestABatchWithABadLastRecordLeavesNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, smallEntries)

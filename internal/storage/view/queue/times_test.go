@@ -51,6 +51,9 @@ func (q *timedQueue) Entries(from message.QueueOffset, dst []Entry) ([]Entry, er
 	n, cold := read(q.t, q.Queue, from, dst)
 	switch {
 	case q.Archived() && from < q.Indexed():
+		for q.removed[from] {
+			from++
+		}
 		dst[0], n = entryAt(q.Queue, from), 1
 	case n == 0 && cold && q.Sparse():
 		n, _ = read(q.t, q.Queue, q.persisted, dst)
@@ -234,6 +237,22 @@ func TestADamagedRecordIsFoundAfterItsRepair(t *testing.T) {
 	q.search(TimeQuery{})
 	clear(q.damaged)
 	q.search(TimeQuery{})
+}
+
+func TestMessagesAreFoundAfterARecoveryHasFilledAGapInTheArchive(t *testing.T) {
+	q := newTimedQueue(t, "plain")
+	q.send(16*blockOffsets, ascending)
+	q.SetArchived(0, 10*blockOffsets)
+	q.trim(10 * blockOffsets)
+	q.loseBounds()
+	q.SetArchived(0, 10*blockOffsets)
+	q.all[3*blockOffsets].Born = 1 << 40
+	for off := message.QueueOffset(2*blockOffsets + 5); off < 5*blockOffsets; off++ {
+		q.removed[off] = true
+	}
+	q.search(largest)
+	clear(q.removed)
+	q.search(largest)
 }
 
 func TestBoundsLiveAsLongAsTheirMessages(t *testing.T) {
