@@ -4,25 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// explained is an error code with a message. Responses that have no field for a message show only the code.
-type explained struct {
-	code code.Code
-	text string
-}
-
-func (e *explained) Error() string { return e.text }
-func (e *explained) Unwrap() error { return e.code }
-
-func refuse(c code.Code, format string, args ...any) error {
-	return &explained{c, fmt.Sprintf(format, args...)}
-}
+func refuse(c code.Code, format string, args ...any) error { return c.Explainf(format, args...) }
 
 // A dialect has the codes that a kind of request uses for the broker's refusals. Clients decide by the code whether to repeat a request.
 type dialect struct {

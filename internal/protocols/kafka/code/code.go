@@ -1,6 +1,9 @@
 package code
 
-import "strconv"
+import (
+	"fmt"
+	"strconv"
+)
 
 // Code is an error code. Any but None can be returned as an error.
 type Code int16
@@ -79,3 +82,16 @@ const (
 )
 
 func (c Code) Error() string { return "error " + strconv.Itoa(int(c)) + " of Kafka's protocol" }
+
+// Explainf returns an error that matches the code and has a message. Responses without a field for a message show only the code.
+func (c Code) Explainf(format string, args ...any) error {
+	return &explained{c, fmt.Sprintf(format, args...)}
+}
+
+type explained struct {
+	code Code
+	text string
+}
+
+func (e *explained) Error() string { return e.text }
+func (e *explained) Unwrap() error { return e.code }

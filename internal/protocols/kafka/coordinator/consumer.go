@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -82,18 +81,7 @@ type Beat struct {
 	Assignment []Partition // by topic and index; nil if the member knows it
 }
 
-// explained is an error code with a message for the client.
-type explained struct {
-	code code.Code
-	text string
-}
-
-func (e *explained) Error() string { return e.text }
-func (e *explained) Unwrap() error { return e.code }
-
-func refuse(c code.Code, format string, args ...any) error {
-	return &explained{c, fmt.Sprintf(format, args...)}
-}
+func refuse(c code.Code, format string, args ...any) error { return c.Explainf(format, args...) }
 
 var errFull = refuse(code.GroupMaxSizeReached, "all groups together may have %d members and %d bytes of memory", maxMembers, maxBytes)
 
