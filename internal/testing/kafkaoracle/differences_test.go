@@ -16,8 +16,11 @@ var update = flag.Bool("update", false, "write the table of differences into the
 
 // A difference is a kind of response in which MetaQ departs from Kafka on purpose.
 type difference struct {
-	text, reason string // for the manual
-	cases        []pattern
+	text, reason string    // for the manual
+	cases        []pattern // how the generated sequences meet the difference
+	// probe stands in for cases where the sequences do not reach the difference, and fails when MetaQ no longer shows it. A comment
+	// names the tests of client libraries that have found it.
+	probe func(*peer)
 }
 
 // A pattern matches a field that differs.
@@ -29,10 +32,10 @@ type pattern struct {
 
 var differences = []difference{
 	{
-		"The defaults of `retention.ms`, `min.compaction.lag.ms`, `max.message.bytes` and `message.timestamp.after.max.ms` [differ](#settings-of-topics), " +
+		text: "The defaults of `retention.ms`, `min.compaction.lag.ms`, `max.message.bytes` and `message.timestamp.after.max.ms` [differ](#settings-of-topics), " +
 			"and each default has the source `DEFAULT_CONFIG`.",
-		"The defaults hold for the topics of all protocols.",
-		[]pattern{
+		reason: "The defaults hold for the topics of all protocols.",
+		cases: []pattern{
 			{line: `.*\[retention.ms\].Value: 604800000 -> 259200000`},
 			{line: `.*\[min.compaction.lag.ms\].Value: 0 -> 900000`},
 			{line: `.*\[max.message.bytes\].Value: 1048588 -> 4194304`},
@@ -41,20 +44,23 @@ var differences = []difference{
 		},
 	},
 	{
-		"Leader epochs are -1.", "MetaQ does not keep the end of each queue for each leader.",
-		[]pattern{{line: `(Metadata|ListOffsets) .*LeaderEpoch: 0 -> -1`}},
+		text:   "Leader epochs are -1.",
+		reason: "MetaQ does not keep the end of each queue for each leader.",
+		cases:  []pattern{{line: `(Metadata|ListOffsets) .*LeaderEpoch: 0 -> -1`}},
 	},
 	{
-		"A group with an empty name is refused in all requests.", "Every group of MetaQ has a name. Kafka refuses its members too.",
-		[]pattern{
+		text:   "A group with an empty name is refused in all requests.",
+		reason: "Every group of MetaQ has a name. Kafka refuses its members too.",
+		cases: []pattern{
 			{line: `.*ErrorCode: \d+ -> 24`, request: `Group=""|Groups=\[""\]`},
 			{line: `ListGroups v\d Groups\[\]: present -> absent`},
 			{line: `FindCoordinator .*`, request: `CoordinatorKey=""`},
 		},
 	},
 	{
-		"A request with two faults may get the code of the other fault.", "Both codes are true, and the request has no effect.",
-		[]pattern{
+		text:   "A request with two faults may get the code of the other fault.",
+		reason: "Both codes are true, and the request has no effect.",
+		cases: []pattern{
 			{line: `Produce .*ErrorCode: (3|87|100) -> 21`, request: `Acks=2`},
 			{line: `Produce .*ErrorCode: 87 -> 45`},
 			{line: `CreateTopics .*ErrorCode: 40 -> 37`},
@@ -63,56 +69,65 @@ var differences = []difference{
 		},
 	},
 	{
-		"`segment.bytes` may be less than 1 MiB.", "Kafka 3 allows that, and the setting has no effect.",
-		[]pattern{{line: `.*ErrorCode: 40 -> (0|36)`, request: `\[segment.bytes( again)?\].Value=1 `, diverges: true}},
+		text:   "`segment.bytes` may be less than 1 MiB.",
+		reason: "Kafka 3 allows that, and the setting has no effect.",
+		cases:  []pattern{{line: `.*ErrorCode: 40 -> (0|36)`, request: `\[segment.bytes( again)?\].Value=1 `, diverges: true}},
 	},
 	{
-		"The answers for a topic that DeleteTopics names twice may have another order.", "Kafka promises no order.",
-		[]pattern{{line: `DeleteTopics v6 .*ErrorCode: (0 -> 42|42 -> 0)`, request: `TopicNames=\[(a a|b b|c c)\]`}},
+		text:   "The answers for a topic that DeleteTopics names twice may have another order.",
+		reason: "Kafka promises no order.",
+		cases:  []pattern{{line: `DeleteTopics v6 .*ErrorCode: (0 -> 42|42 -> 0)`, request: `TopicNames=\[(a a|b b|c c)\]`}},
 	},
 	{
-		"CreateTopics that only validates returns no topic ID.", "No topic gets the ID that Kafka returns.",
-		[]pattern{{line: `CreateTopics .*TopicID: \[.*\] -> none`, request: `ValidateOnly=true`}},
+		text:   "CreateTopics that only validates returns no topic ID.",
+		reason: "No topic gets the ID that Kafka returns.",
+		cases:  []pattern{{line: `CreateTopics .*TopicID: \[.*\] -> none`, request: `ValidateOnly=true`}},
 	},
 	{
-		"A change of `message.timestamp.type` also applies to earlier records.", "Each message has [both times](#timestamps).",
-		[]pattern{
+		text:   "A change of `message.timestamp.type` also applies to earlier records.",
+		reason: "Each message has [both times](#timestamps).",
+		cases: []pattern{
 			{line: `Fetch .*\.Time: (\d+ -> the server's time|the server's time -> \d+)`, request: `after a change of settings`},
 			{line: `Produce .*LogAppendTime: \d+ -> the server's time`, request: `after a change of settings`},
 			{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=(0|-3|17\d+) .*after a change of settings`},
 		},
 	},
 	{
-		"The largest timestamp is that of a record which is not deleted.", "Kafka returns an offset before the beginning of the partition.",
-		[]pattern{{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=-3 .*after DeleteRecords`}},
+		text:   "The largest timestamp is that of a record which is not deleted.",
+		reason: "Kafka returns an offset before the beginning of the partition.",
+		cases:  []pattern{{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=-3 .*after DeleteRecords`}},
 	},
 	{
-		"A fetch may return more records.", "Kafka ends a fetch with a segment, which it also begins for a new type of timestamps.",
-		[]pattern{{line: `Fetch .*RecordBatches\[\d+\]: absent -> present`, request: `after a change of settings`}},
+		text:   "A fetch may return more records.",
+		reason: "Kafka ends a fetch with a segment, which it also begins for a new type of timestamps.",
+		cases:  []pattern{{line: `Fetch .*RecordBatches\[\d+\]: absent -> present`, request: `after a change of settings`}},
 	},
 	{
-		"A repeated batch gets an append time only with `LogAppendTime`.", "Kafka returns the batch's own timestamp in that field.",
-		[]pattern{{line: `Produce .*LogAppendTime: 17\d+ -> -1`}},
+		text:   "A repeated batch gets an append time only with `LogAppendTime`.",
+		reason: "Kafka returns the batch's own timestamp in that field.",
+		cases:  []pattern{{line: `Produce .*LogAppendTime: 17\d+ -> -1`}},
 	},
 	{
-		"After a producer's first batch for a partition was refused, its later batches on that connection get `OUT_OF_ORDER_SEQUENCE_NUMBER`.",
-		"They would otherwise overtake the first batch.",
-		[]pattern{{line: `Produce .*ErrorCode: 0 -> 45`, request: `after a refused batch`, diverges: true}},
+		text:   "After a producer's first batch for a partition was refused, its later batches on that connection get `OUT_OF_ORDER_SEQUENCE_NUMBER`.",
+		reason: "They would otherwise overtake the first batch.",
+		cases:  []pattern{{line: `Produce .*ErrorCode: 0 -> 45`, request: `after a refused batch`, diverges: true}},
 	},
 	{
-		"In a compacted topic, a fetch before the first record gets the first record, also after DeleteRecords.",
-		"Compaction moves the beginning of a queue too, and its consumers must not be reset.",
-		[]pattern{{line: `Fetch .*ErrorCode: 1 -> 0`, request: `after DeleteRecords`}},
+		text:   "In a compacted topic, a fetch before the first record gets the first record, also after DeleteRecords.",
+		reason: "Compaction moves the beginning of a queue too, and its consumers must not be reset.",
+		cases:  []pattern{{line: `Fetch .*ErrorCode: 1 -> 0`, request: `after DeleteRecords`}},
 	},
 	{
-		"A group that reads a topic has the offset 0 in added partitions.", "It then misses no record, whatever `auto.offset.reset` says.",
-		[]pattern{
+		text:   "A group that reads a topic has the offset 0 in added partitions.",
+		reason: "It then misses no record, whatever `auto.offset.reset` says.",
+		cases: []pattern{
 			{line: `OffsetFetch .*(Partitions\[\d\]: absent -> present|Offset: -1 -> 0)`, request: `after CreatePartitions`},
 		},
 	},
 	{
-		"A join that is refused or not finished, or a commit that is refused, creates no group.", "A group counts for `max-groups`, and has a retry topic.",
-		[]pattern{
+		text:   "A join that is refused or not finished, or a commit that is refused, creates no group.",
+		reason: "A group counts for `max-groups`, and has a retry topic.",
+		cases: []pattern{
 			{line: `DescribeGroups .*(ErrorCode: 0 -> 69|State: Empty -> Dead)`, request: `after (an unfinished join|a refused commit)`},
 			{line: `ListGroups v\d Groups\[.\](: present -> absent|: absent -> present|.GroupType: classic -> consumer)`, request: `after (an unfinished join|a refused commit)`},
 			{line: `(OffsetDelete .*ErrorCode: 0 -> 69|OffsetCommit .*ErrorCode: 25 -> (22|69))`, request: `after (an unfinished join|a refused commit)`},
@@ -123,24 +138,75 @@ var differences = []difference{
 		},
 	},
 	{
-		"A group without members has the protocol type `consumer`, and its generations begin at 1 again.",
-		"The coordinator keeps nothing of an empty classic group. New members have new IDs, so a former member is still refused.",
-		[]pattern{
+		text:   "A group without members has the protocol type `consumer`, and its generations begin at 1 again.",
+		reason: "The coordinator keeps nothing of an empty classic group. New members have new IDs, so a former member is still refused.",
+		cases: []pattern{
 			{line: `(Describe|List)Groups .*ProtocolType: "" -> consumer`},
 			{line: `JoinGroup v\d Generation: \d+ -> 1`, diverges: true},
 		},
 	},
 	{
-		"Members of the consumer protocol send a heartbeat every 3 s, not every 5 s.", "Resets and holds then act as soon as with the classic protocol.",
-		[]pattern{{line: `ConsumerGroupHeartbeat v\d HeartbeatIntervalMillis: 5000 -> 3000`}},
+		text:   "Members of the consumer protocol send a heartbeat every 3 s, not every 5 s.",
+		reason: "Resets and holds then act as soon as with the classic protocol.",
+		cases:  []pattern{{line: `ConsumerGroupHeartbeat v\d HeartbeatIntervalMillis: 5000 -> 3000`}},
 	},
 	{
-		"The only member of a group may join again with other assignors.", "No other member has to support them.",
-		[]pattern{{line: `JoinGroup v\d ErrorCode: 23 -> 0`, request: `MemberID=the member`, diverges: true}},
+		text:   "The only member of a group may join again with other assignors.",
+		reason: "No other member has to support them.",
+		cases:  []pattern{{line: `JoinGroup v\d ErrorCode: 23 -> 0`, request: `MemberID=the member`, diverges: true}},
 	},
 	{
-		"DescribeGroups shows no assignments during a rebalance.", "The members may have given up those partitions.",
-		[]pattern{{line: `DescribeGroups .*MemberAssignment: ".+" -> ""`}},
+		text:   "DescribeGroups shows no assignments during a rebalance.",
+		reason: "The members may have given up those partitions.",
+		cases:  []pattern{{line: `DescribeGroups .*MemberAssignment: ".+" -> ""`}},
+	},
+	{
+		text:   "A classic member may have a session timeout from 1 s, not from 6 s.",
+		reason: "Kafka's minimum is the default of a setting. MetaQ has no such setting, so it accepts the clients of a Kafka with a lower minimum too.",
+		probe:  acceptsShortSession, // kafka-go: TestConn, "join group with an invalid refreshTimeout"
+	},
+	{
+		text:   "A Metadata request that creates a topic returns its partitions, also right after the topic was deleted.",
+		reason: "The topic is ready by then. Kafka returns an error first, and the client has to ask again.",
+		probe:  describesCreatedTopic, // kafka-go: TestConn, "delete topics" and "delete topics with an invalid topic"
+	},
+	{
+		text: "There is no topic `__consumer_offsets`.",
+		reason: "Offsets are stored in the shards of their partitions, and OffsetFetch returns them. " +
+			"An empty topic would hide all groups from a lag monitor that reads it.",
+		probe: lacksOffsetsTopic, // franz-go: TestConsumeRegex, Test848RegexBrokerResolves
+	},
+	{
+		text:   "A fetch returns uncompressed batches, however the producer has compressed them.",
+		reason: "Each record is stored as a message that the clients of all protocols can read.",
+		probe:  fetchesUncompressed, // franz-go: TestPooling, TestConsumeMaxDecompressBatchBytes
+	},
+	{
+		text:   "A topic's `max.message.bytes` does not raise the server's limit, `max-message-bytes`.",
+		reason: "That limit holds for all protocols, and only the operator can raise it.",
+		probe:  keepsServerLimit, // franz-go: TestIssueFetchLargerThanBrokerMaxReadBytes
+	},
+	{
+		text:   "ACLs, SCRAM credentials and quotas [cannot be changed](#refused-requests). ACLs are shown only while rules are checked.",
+		reason: "They are views of MetaQ's rules, keys and limits, which hold for all protocols and have [other semantics](#tools).",
+		// kafka-go: TestClientCreateACLs, TestClientDescribeACLs, TestClientDeleteACLs, TestAlterUserScramCredentials,
+		// TestDescribeUserScramCredentials, TestClientAlterClientQuotas
+		probe: refusesChangesOfAccess,
+	},
+	{
+		text:   "The SASL mechanism OAUTHBEARER is refused.",
+		reason: "Clients of all protocols [sign in](#signing-in) with an access key or a certificate.",
+		probe:  refusesOAuth, // franz-go: TestOAuthAuth
+	},
+	{
+		text:   "Transactions are refused, beginning with FindCoordinator.",
+		reason: "MetaQ has no coordinator for Kafka's transactions.",
+		probe:  refusesTransactions, // kafka-go: TestClientFindCoordinator; franz-go: TestTxnEtl
+	},
+	{
+		text:   "Share groups are refused.",
+		reason: "MetaQ does not implement them. Its other protocols have consumers that acknowledge single messages.",
+		probe:  lacksShareGroups, // franz-go skips TestShareGroup* and TestConsumeRegexShareSkipsInternal
 	},
 }
 

@@ -2,7 +2,8 @@
 //
 // A random seed generates a sequence of valid and slightly invalid requests, in all API versions that MetaQ offers. The test sends the
 // sequence to both servers and compares the responses field by field. Each difference needs a row in differences_test.go, from which the
-// list in docs/reference/kafka.md is made.
+// list in docs/reference/kafka.md is made. A difference that the sequences do not reach has a probe in probes_test.go, which checks only
+// that MetaQ still shows it.
 //
 // By default, Kafka's responses come from a recording, so the test needs no Java. `test/kafka/run long -run Oracle` plays 2,000 sequences
 // against a running Kafka. With `-record` it renews the recording, which is needed after a change of the request generators or of the

@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -31,13 +32,13 @@ var (
 // workers play sequences side by side, because both servers mostly wait for their logs.
 const workers = 4
 
-func startMetaQ(t *testing.T) string {
+func startMetaQ(t *testing.T, autoCreateTopics bool) string {
 	folder := t.TempDir() // before the node, so that it is deleted after the node has stopped
 	node := testcluster.NewNode(t)
 	node.Start(t.Context(), testcluster.Config{
 		Settings: map[string]string{
 			"data": folder, "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async",
-			"auto-create-topics": "false", "default-topic-queues": "2",
+			"auto-create-topics": strconv.FormatBool(autoCreateTopics), "default-topic-queues": "2",
 		},
 		Kafka: true, Configure: func(o *server.Options) {
 			o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -103,7 +104,7 @@ func responsesOfKafka(t *testing.T, offered versions) (all [][]step) {
 }
 
 func TestResponsesAreThoseOfKafka(t *testing.T) {
-	address := startMetaQ(t)
+	address := startMetaQ(t, false)
 	offered := connect(t, address).offers
 	want := responsesOfKafka(t, offered)
 	got := playAll(t, address, offered, len(want), func(int, *peer) {})
@@ -118,6 +119,9 @@ func TestResponsesAreThoseOfKafka(t *testing.T) {
 	t.Logf("%d sequences, %d compared responses in %d versions of requests", len(want), steps, len(result.compared))
 	for i := range differences {
 		d := &differences[i]
+		if d.probe != nil {
+			continue
+		}
 		t.Logf("%6d times: %s", result.used[d], d.text)
 		if result.used[d] == 0 && len(want) >= seedsToMeetAll {
 			t.Errorf("this difference no longer occurs: %s", d.text)
