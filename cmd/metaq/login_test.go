@@ -149,6 +149,16 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 	})
 }
 
+func TestEachRuleThatIsSetHasItsOwnLine(t *testing.T) {
+	l := startLive(t)
+	ownLoginFile(t)
+	succeeds(t, l.ok("access init"), "login admin -s "+l.server)
+	l.ok("access user add monitor --role service")
+	code, _, stderr := metaq("access", "rule", "set", "monitor", "Topic:*", "Group:*", "--actions", "get", "--server", l.server)
+	require.Equal(t, exitDone, code, stderr)
+	require.Equal(t, "monitor has the rule Custom: Allow Get on Topic:*\nmonitor has the rule Custom: Allow Get on Group:*\n", stderr)
+}
+
 func TestCommandsActWithAKey(t *testing.T) {
 	l := startLive(t)
 	ownLoginFile(t)

@@ -36,7 +36,6 @@ func newRuleSet() *cobra.Command {
 			return cli.Usagef("give --actions, such as pub or pub,sub")
 		}
 		var rules []access.Rule
-		var shown []string
 		for _, resource := range c.Args[1:] {
 			r := access.Rule{Policy: *policy, Resource: resource, Actions: *actions, Sources: *sources}
 			if *deny {
@@ -46,9 +45,15 @@ func newRuleSet() *cobra.Command {
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
-			rules, shown = append(rules, r), append(shown, c.Args[0]+" has the rule "+r.String())
+			rules = append(rules, r)
 		}
-		return c.Change(ctx, http.MethodPost, userPath(c.Args[0])+"/rules", map[string]any{"rules": rules}, strings.Join(shown, "\n"))
+		if err := c.Do(ctx, http.MethodPost, userPath(c.Args[0])+"/rules", map[string]any{"rules": rules}, nil); err != nil {
+			return err
+		}
+		for _, r := range rules {
+			cli.Done(c.Cmd, "%s has the rule %s", c.Args[0], r.String())
+		}
+		return nil
 	})
 }
 
