@@ -81,6 +81,12 @@ func (c *call) explain(d dialect, err error) (int16, *string) {
 
 // fail returns the code for an error, as explain does, for a response without a message. Causes that an operator must fix are logged.
 func (c *call) fail(d dialect, err error) int16 {
+	result, _ := c.explainAndLog(d, err)
+	return result
+}
+
+// explainAndLog is explain for a code that misleads without its message, which some tools drop. It logs what fail logs.
+func (c *call) explainAndLog(d dialect, err error) (int16, *string) {
 	result, text := c.explain(d, err)
 	switch code.Code(result) {
 	case code.None, code.UnknownTopicOrPartition, code.OffsetOutOfRange, code.GroupIDNotFound, d.unavailable:
@@ -89,7 +95,7 @@ func (c *call) fail(d dialect, err error) int16 {
 			c.server.log.Warn("a request of a Kafka client is refused", "remote", c.RemoteAddr().String(), "client", shortText(c.clientID), "code", result, "error", *text)
 		}
 	}
-	return result
+	return result, text
 }
 
 // shortText bounds a text of a client that is kept or logged.

@@ -103,6 +103,10 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 			described.TopicID, described.Partitions = t.id(), describePartitions(t, shards)
 		}
 		described.IsInternal = t.missing() && internalTopic(names[i])
+		if described.IsInternal { // a monitor may wait for the topic without a word
+			c.server.log.Warn("a client asks for an internal topic of Kafka, which MetaQ does not have: let the tool use Kafka's admin requests",
+				"remote", c.RemoteAddr().String(), "client", shortText(c.clientID), "topic", names[i])
+		}
 		if in.IncludeTopicAuthorizedOperations {
 			described.AuthorizedOperations = c.topicOperations(names[i])
 		}

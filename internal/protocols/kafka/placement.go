@@ -42,7 +42,7 @@ func (c *call) alterReassignments(in *kmsg.AlterPartitionAssignmentsRequest, out
 			}
 			part := extend(&answer.Partitions)
 			part.Partition = p.Partition
-			part.ErrorCode, part.ErrorMessage = c.explain(ofTopic, err)
+			part.ErrorCode, part.ErrorMessage = c.explainAndLog(ofTopic, err)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (c *call) electLeaders(in *kmsg.ElectLeadersRequest, out *kmsg.ElectLeaders
 			}
 			part := extend(&answer.Partitions)
 			part.Partition = p
-			part.ErrorCode, part.ErrorMessage = c.explain(ofTopic, err)
+			part.ErrorCode, part.ErrorMessage = c.explainAndLog(ofTopic, err)
 		}
 	}
 }

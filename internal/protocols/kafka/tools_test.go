@@ -218,6 +218,26 @@ func TestAPlacementSucceedsOnlyIfItIsAlreadySo(t *testing.T) {
 	require.Zero(t, do[*kmsg.ListPartitionReassignmentsResponse](c, &kmsg.ListPartitionReassignmentsRequest{}).ErrorCode)
 }
 
+// Lag monitors wait for the topic of offsets in silence, or show only the code of a refusal.
+func TestTheLogTellsWhyAMonitorCannotWork(t *testing.T) {
+	t.Parallel()
+	s := newKeyedServer(t)
+	c := s.signedIn("root").create("t", 1)
+	const noTopic = "asks for an internal topic of Kafka"
+	s.asRoot(http.MethodPost, "/topics", map[string]any{"name": "__transaction_state"})
+	c.metadata("missing")
+	c.metadata("__transaction_state")
+	require.NotContains(t, s.logged(), noTopic)
+	require.EqualValues(t, code.UnknownTopicOrPartition, c.metadata("__consumer_offsets").Topics[0].ErrorCode)
+	require.Regexp(t, noTopic+".*topic=__consumer_offsets", s.logged())
+
+	other := c.metadata("t").Topics[0].Partitions[0].Replicas[0] ^ 1
+	do[*kmsg.AlterPartitionAssignmentsResponse](c, &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{other}}}},
+	}})
+	require.Contains(t, s.logged(), "MetaQ moves whole shards")
+}
+
 func anyACL() *kmsg.DescribeACLsRequest {
 	return &kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
