@@ -65,7 +65,7 @@ func (l *assignedQueue) lockAndSetStartOffset(ctx context.Context) error {
 		if err := l.m.remote.Lock(ctx, &l.lock); err != nil {
 			return err
 		}
-		if !l.Owns() {
+		if !l.MayConsume() {
 			return fmt.Errorf("it is still locked by another member: %w", ErrLost)
 		}
 	}
@@ -94,9 +94,9 @@ func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	return at, err
 }
 
-// markFinished records that a message needs no more handling, so the committed offset may pass it. The message was either consumed or
+// markCommittable records that a message needs no more handling, so the committed offset may pass it. The message was either consumed or
 // returned to the broker.
-func (l *assignedQueue) markFinished(it fetchedMessage) {
+func (l *assignedQueue) markCommittable(it fetchedMessage) {
 	l.fetched.Done(it.Batch, it.Index, it.Index+1)
 }
 

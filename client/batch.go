@@ -59,12 +59,12 @@ func (l *assignedQueue) Deliver(b *fetchedBatch) {
 	l.m.sink.acceptBatch(l, b)
 }
 
-// Owns implements fetch.Reader: it reports whether this member may consume the queue. An ordered consumer needs the broker's lock on the
-// queue; for other consumers the result is always true.
-func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
+// MayConsume implements fetch.Reader: it reports whether this member may consume the queue. An ordered consumer needs the broker's lock on
+// the queue; for other consumers the result is always true.
+func (l *assignedQueue) MayConsume() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
 
-// Committed implements fetch.Reader: it returns the last known committed offset, or the start offset if that is greater.
-func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.startOffset) }
+// CommittedOffset implements fetch.Reader: it returns the last known committed offset, or the start offset if that is greater.
+func (l *assignedQueue) CommittedOffset() int64 { return max(l.committed.Load(), l.startOffset) }
 
-// Moved implements fetch.Reader: after a seek or an offset reset, it asks the member to commit the new offset.
-func (l *assignedQueue) Moved() { trySignal(l.m.offsetMoved) }
+// OnOffsetReset implements fetch.Reader: after a seek or an offset reset, it asks the member to commit the new offset.
+func (l *assignedQueue) OnOffsetReset() { trySignal(l.m.offsetMoved) }

@@ -9,8 +9,8 @@ import (
 // batchDispatcher passes fetched messages to a BatchHandler. Each queue has one goroutine, started when its first message arrives, that
 // groups the messages of one or more pulls into batches.
 type batchDispatcher struct {
-	c     *Consumer
-	slots chan struct{} // semaphore that limits the number of concurrent handler calls
+	c       *Consumer
+	permits chan struct{} // semaphore that limits the number of concurrent handler calls
 }
 
 // acceptBatch implements batchSink: it wakes the goroutine that runs dispatchQueue for the queue, and starts that goroutine if necessary.
@@ -26,7 +26,7 @@ func (w *batchDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) {
 
 // dispatchQueue passes the messages of a queue to the BatchHandler, batch by batch, until the queue is no longer assigned.
 func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
-	for l.awaitHandlerBatch() && w.acquireHandlerSlot(l) {
+	for l.awaitFullBatchOrTimeout() && w.acquireHandlerPermit(l) {
 		// Take the messages only after the wait for a handler slot, so that the batch includes those that arrived during the wait.
 		items := l.fetched.Take(l.m.o.batch)
 		if !l.m.o.ordered {
@@ -34,38 +34,38 @@ func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
 			continue
 		}
 		for rest := w.handleOrdered(l, items); len(rest) > 0; rest = w.handleOrdered(l, rest) {
-			if !w.acquireHandlerSlot(l) {
+			if !w.acquireHandlerPermit(l) {
 				return
 			}
 		}
 	}
 }
 
-// acquireHandlerSlot waits until fewer than Workers handlers run and, for an ordered queue, until the broker's lock is valid. It returns
+// acquireHandlerPermit waits until fewer than Workers handlers run and, for an ordered queue, until the broker's lock is valid. It returns
 // false if the queue has been stopped.
-func (w *batchDispatcher) acquireHandlerSlot(l *assignedQueue) bool {
+func (w *batchDispatcher) acquireHandlerPermit(l *assignedQueue) bool {
 	select {
-	case w.slots <- struct{}{}:
+	case w.permits <- struct{}{}:
 	case <-l.ctx.Done():
 		return false
 	}
 	if l.awaitQueueLock() && l.tryBeginHandler() {
 		return true
 	}
-	<-w.slots
+	<-w.permits
 	return false
 }
 
-// releaseHandlerSlot records that a handler call has returned, and frees the slot that acquireHandlerSlot took.
-func (w *batchDispatcher) releaseHandlerSlot(l *assignedQueue) {
+// releaseHandlerPermit records that a handler call has returned, and frees the slot that acquireHandlerPermit took.
+func (w *batchDispatcher) releaseHandlerPermit(l *assignedQueue) {
 	l.endHandler()
-	<-w.slots
+	<-w.permits
 }
 
 // handleUnordered passes messages of an unordered queue to the BatchHandler, applies the results, and then releases the handler slot that
 // the caller acquired.
 func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessage) {
-	defer w.releaseHandlerSlot(l)
+	defer w.releaseHandlerPermit(l)
 	for len(items) > 0 {
 		for _, err := range w.callBatchHandler(l, items) {
 			w.c.applyUnorderedHandlerResult(l, items[0], err)
@@ -79,9 +79,9 @@ func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessa
 func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage) []fetchedMessage {
 	var wait time.Duration
 	defer func() {
-		w.releaseHandlerSlot(l)
+		w.releaseHandlerPermit(l)
 		if wait > 0 {
-			period.Sleep(l.ctx, wait) // if the queue is stopped during the sleep, the next acquireHandlerSlot fails
+			period.Sleep(l.ctx, wait) // if the queue is stopped during the sleep, the next acquireHandlerPermit fails
 		}
 	}()
 	if len(items) == 0 || l.fetched.IsStale(items[0].Batch) {
@@ -119,16 +119,16 @@ func (w *batchDispatcher) callBatchHandler(l *assignedQueue, items []fetchedMess
 		_, done := l.m.notifyObserversOfDelivery(l.ctx, d)
 		ds, observers = append(ds, d), append(observers, done)
 	}
-	results := w.c.handleBatch.callAndSplitResult(l.ctx, ds)
+	results := w.c.handleBatch.callForPerMessageErrors(l.ctx, ds)
 	for i, done := range observers {
 		done(results[i])
 	}
 	return results
 }
 
-// awaitHandlerBatch waits until enough messages are fetched for a call of the BatchHandler, or until the wait time of BatchSize has passed.
-// It returns false if the queue has been stopped.
-func (l *assignedQueue) awaitHandlerBatch() bool {
+// awaitFullBatchOrTimeout waits until enough messages are fetched for a call of the BatchHandler, or until the wait time of BatchSize has
+// passed. It returns false if the queue has been stopped.
+func (l *assignedQueue) awaitFullBatchOrTimeout() bool {
 	var due <-chan time.Time
 	for {
 		n, full := l.fetched.Untaken()

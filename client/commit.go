@@ -64,7 +64,7 @@ func (l *assignedQueue) commitOffsetLocked(ctx context.Context, last bool) error
 	switch revoked := l.revoked.Load(); {
 	case at == known && !needsCommit && (last || !l.reconnectedSinceCommit()):
 		return nil
-	case l.fetched.Stopped() && !last, !l.Owns():
+	case l.fetched.Stopped() && !last, !l.MayConsume():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
 	// Before the final commit of an unordered queue, read the stored offset, so as not to overwrite another member's commit. If the queue
 	// was not revoked, the check is skipped after an uncommitted seek or a failed commit, so that a seek just before Close takes effect.

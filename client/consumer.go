@@ -27,7 +27,9 @@ func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...Consum
 	k := &Consumer{handleBatch: handle}
 	// An administrator can ask a consumer to handle a single message, so a batch consumer needs a single-message handler too.
 	if handle != nil {
-		k.handle = func(ctx context.Context, d *Delivery) error { return handle.callAndSplitResult(ctx, []*Delivery{d})[0] }
+		k.handle = func(ctx context.Context, d *Delivery) error {
+			return handle.callForPerMessageErrors(ctx, []*Delivery{d})[0]
+		}
 	}
 	return c.startConsumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
 }
@@ -46,9 +48,9 @@ func (c *Client) startConsumer(group string, k *Consumer, opts []ConsumerOption)
 	}
 	switch {
 	case m.o.batched:
-		m.sink = &batchDispatcher{c: k, slots: make(chan struct{}, m.o.workers)}
+		m.sink = &batchDispatcher{c: k, permits: make(chan struct{}, m.o.workers)}
 	case m.o.ordered:
-		m.sink = &orderedDispatcher{c: k, slots: make(chan struct{}, m.o.workers)}
+		m.sink = &orderedDispatcher{c: k, permits: make(chan struct{}, m.o.workers)}
 	default:
 		m.sink = &workerPool{c: k}
 	}

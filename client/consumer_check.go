@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// namedOption wraps an option so that its name is recorded when it is applied. unsupportedOptionsByKind and conflictingOptions refer to
-// options by these names.
+// namedOption wraps an option so that its name is recorded when it is applied. unsupportedOptionsByConsumeType and conflictingOptions refer
+// to options by these names.
 func namedOption(name string, set ConsumerOption) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.givenNames = append(o.givenNames, name)
@@ -19,8 +19,8 @@ func namedOption(name string, set ConsumerOption) ConsumerOption {
 	}
 }
 
-// unsupportedOptionsByKind gives, for each kind of consumer, its name in error messages and the options that it does not support.
-var unsupportedOptionsByKind = map[protocol.ConsumeType]struct {
+// unsupportedOptionsByConsumeType gives, for each kind of consumer, its name in error messages and the options that it does not support.
+var unsupportedOptionsByConsumeType = map[protocol.ConsumeType]struct {
 	name        string
 	unsupported []string
 }{
@@ -48,7 +48,7 @@ var conflictingOptions = []struct{ a, b, why string }{
 
 // validate checks the options for the given kind of consumer, and returns all errors that it finds.
 func (o *consumerOptions) validate(kind protocol.ConsumeType) error {
-	errs, reader := o.errs, unsupportedOptionsByKind[kind]
+	errs, reader := o.errs, unsupportedOptionsByConsumeType[kind]
 	has := func(name string) bool { return slices.Contains(o.givenNames, name) }
 	for _, name := range reader.unsupported {
 		if has(name) {

@@ -81,10 +81,10 @@ func (p *Producer) sleepBeforeRetry(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// sendAndReleaseCapacity calls sendWithRetries, and then releases the send's share of the MaxInFlight limit. Request and SendInTransaction
-// use it, because after the send they wait for a reply or a local transaction, which may depend on other sends that need the capacity.
-// Close still waits until the caller has called endRequestOrTransactionCall.
-func (p *Producer) sendAndReleaseCapacity(ctx context.Context, send *pendingSend) (Sent, error) {
+// sendAndReleaseInFlightQuota calls sendWithRetries, and then releases the send's share of the MaxInFlight limit. Request and
+// SendInTransaction use it, because after the send they wait for a reply or a local transaction, which may depend on other sends that need
+// the capacity. Close still waits until the caller has called endRequestReplyOrTransaction.
+func (p *Producer) sendAndReleaseInFlightQuota(ctx context.Context, send *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&send.reservation)
 	return p.sendWithRetries(ctx, send, 0)
 }
@@ -95,15 +95,15 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, send *pendingSend, err
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
-	case p.isClosingAndSendOverdue(send):
+	case p.hasTimedOutDuringClose(send):
 		return false
 	}
 	return len(p.c.routes.All()) > 0 // if the client has never found a broker, the server address may be wrong, so do not wait
 }
 
-// isClosingAndSendOverdue reports whether the producer is closing and the send is older than SendLimit. Such a send no longer waits for an
+// hasTimedOutDuringClose reports whether the producer is closing and the send is older than SendLimit. Such a send no longer waits for an
 // unavailable server, so that Close does not block until a distant deadline of the send's context.
-func (p *Producer) isClosingAndSendOverdue(send *pendingSend) bool {
+func (p *Producer) hasTimedOutDuringClose(send *pendingSend) bool {
 	return p.gate.IsClosed() && time.Since(time.UnixMilli(send.born)) > p.o.sendLimit
 }
 
@@ -255,7 +255,7 @@ func (p *Producer) startAsyncSend(ctx context.Context, send *pendingSend) {
 // awaitRoute retries choosing a queue for a send while no name server responds. It blocks the caller of SendAsync to preserve the order of
 // sends: a sendSequencer can take over that task only when the send's broker is known.
 func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error) error {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) && p.sleepBeforeRetry(ctx, cluster.Redial/2) {
 		err = p.chooseQueue(ctx, send, time.Now())
@@ -302,7 +302,7 @@ func (p *Producer) retryOrFailAsyncSend(send *pendingSend, err error) {
 
 // runRemainingAttempts runs the retry loop for an asynchronous send, and reports the result. tried is the number of earlier attempts.
 func (p *Producer) runRemainingAttempts(ctx context.Context, send *pendingSend, tried int) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	sent, err := p.sendWithRetries(ctx, send, tried)
 	p.finishAsyncSend(send, sent, err)

@@ -37,14 +37,14 @@ var ErrNoBody error = largebody.ErrLost
 // even on a slow network.
 const maxBodyPiecesInFlight = 4
 
-// minBytesToQuerySizeLimit is the message size from which the producer asks the brokers for their maximum message size. Each broker is
+// sizeLimitLookupThreshold is the message size from which the producer asks the brokers for their maximum message size. Each broker is
 // asked once.
-const minBytesToQuerySizeLimit = 256 << 10
+const sizeLimitLookupThreshold = 256 << 10
 
 // enforceBodySizeLimit checks a message body against the servers' size limit. A larger body is stored separately if LargeBodies is set, and
 // is otherwise rejected with ErrTooLarge.
 func (p *Producer) enforceBodySizeLimit(ctx context.Context, send *pendingSend) error {
-	if len(send.body)+len(send.props) < minBytesToQuerySizeLimit && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
+	if len(send.body)+len(send.props) < sizeLimitLookupThreshold && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
 		return nil
 	}
 	limit, err := p.c.routes.MaxBodySize(ctx, send.topic)
@@ -120,7 +120,7 @@ func (p *Producer) sendBodyPieces(ctx context.Context, id string, body []byte) (
 			<-free
 		}
 		free <- struct{}{} // wait for a free slot; each piece frees its slot when its send succeeds or fails
-		if err := p.reserveCapacity(ctx, send); err != nil {
+		if err := p.reserveInFlightQuota(ctx, send); err != nil {
 			errs <- err
 			<-free
 			continue

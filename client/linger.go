@@ -18,7 +18,7 @@ func (p *Producer) addToLingerBatch(ctx context.Context, send *pendingSend) {
 			p.startAsyncSend(ctx, send) // send without batching: this looks up the route again, or reports the error
 			return
 		}
-		send.requiredQueue = p.requiredQueueNumber(send.m, r, byID)
+		send.requiredQueue = p.pinnedQueueOneBasedIndex(send.m, r, byID)
 	}
 	p.linger.Add(linger.Key{Topic: send.topic, Queue: send.requiredQueue}, send, int(send.sizeBytes()), send.reservation.Cohort)
 }

@@ -37,7 +37,7 @@ func (m *groupMember) renewLocks() {
 				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.Name, "error", err)
 			}
 			for _, l := range assignedQueues {
-				if !l.Owns() {
+				if !l.MayConsume() {
 					m.handleLostLock(l)
 				}
 				l.fetched.Pull() // fetching pauses while the queue's lock is expired, so resume it after the renewal

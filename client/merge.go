@@ -25,12 +25,12 @@ func (send *pendingSend) topicAndBroker() merge.Target {
 	return merge.Target{Topic: send.topic, Broker: send.to.Name}
 }
 
-// tryMergeFastPath tries to add an asynchronously sent message to a batch that is waiting to be sent, without allocating a pendingSend. It
-// reports whether the message was added. It returns false if adding would block, or if the message needs compression, a custom Picker,
-// tracing or observers.
-func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(Sent, error)) bool {
+// tryAppendToPendingBatch tries to add an asynchronously sent message to a batch that is waiting to be sent, without allocating a
+// pendingSend. It reports whether the message was added. It returns false if adding would block, or if the message needs compression, a
+// custom Picker, tracing or observers.
+func (p *Producer) tryAppendToPendingBatch(ctx context.Context, m *Message, done func(Sent, error)) bool {
 	// The topic name needs no validation, because the message can only join a batch whose first message had the same, valid topic.
-	if !p.merger.Busy() || m == nil || len(m.Body) >= p.fastPathSizeLimit || m.checkFieldsExceptTopic() != nil {
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.appendBodySizeLimit || m.checkFieldsExceptTopic() != nil {
 		return false
 	}
 	var properties [256]byte
@@ -41,7 +41,7 @@ func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(S
 		if r == nil || len(r.Write) == 0 {
 			return false
 		}
-		at = p.requiredQueueNumber(m, r, false)
+		at = p.pinnedQueueOneBasedIndex(m, r, false)
 		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
 	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
@@ -49,9 +49,9 @@ func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(S
 	})
 }
 
-// mergeFastPathSizeLimit returns the body size, in bytes, from which tryMergeFastPath rejects a message. The result is 0 if the producer's
-// options rule out the fast path.
-func (p *Producer) mergeFastPathSizeLimit() int {
+// batchAppendBodySizeLimit returns the body size, in bytes, from which tryAppendToPendingBatch rejects a message. The result is 0 if the
+// producer's options rule out the fast path.
+func (p *Producer) batchAppendBodySizeLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0
 	}
@@ -182,7 +182,7 @@ func (send *pendingSend) runNextMergedCallback() bool {
 		s.done(sent, nil)
 	} else {
 		s.send.sent = sent
-		s.send.CallNext()
+		s.send.RunNextCallback()
 		s.send.Release()
 	}
 	return true

@@ -95,7 +95,7 @@ func requirePositive[T ~int | ~int64](errs *[]error, option string, v T) T {
 func newOptions(opts []Option) options {
 	o := options{
 		log: slog.Default(), dial: (&net.Dialer{}).DialContext, timeout: 3 * time.Second, heartbeat: 30 * time.Second, refresh: 30 * time.Second,
-		name: strconv.Itoa(os.Getpid()) + "-" + strconv.FormatInt(clientCount.Add(1), 10), credentials: new(cluster.Credentials),
+		name: strconv.Itoa(os.Getpid()) + "-" + strconv.FormatInt(clientsCreated.Add(1), 10), credentials: new(cluster.Credentials),
 	}
 	for _, set := range opts {
 		set(&o)
@@ -109,5 +109,5 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// clientCount counts the clients that this process has created, so that each gets a different default name.
-var clientCount atomic.Int64
+// clientsCreated counts the clients that this process has created, so that each gets a different default name.
+var clientsCreated atomic.Int64

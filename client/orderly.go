@@ -9,8 +9,8 @@ import (
 
 // orderedDispatcher passes the messages of ordered queues to the handler. Each queue has at most one worker, which preserves the order.
 type orderedDispatcher struct {
-	c     *Consumer
-	slots chan struct{} // semaphore that limits the number of concurrent handler calls
+	c       *Consumer
+	permits chan struct{} // semaphore that limits the number of concurrent handler calls
 }
 
 func (o *orderedDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) { o.startWorkerIfNeeded(l) }
@@ -63,7 +63,7 @@ func (o *orderedDispatcher) runWorker(l *assignedQueue) {
 // awaitQueueLock waits until the member has a valid broker lock on an ordered queue; an unordered queue needs no lock. It returns false if
 // the queue's context ends first.
 func (l *assignedQueue) awaitQueueLock() bool {
-	for !l.Owns() {
+	for !l.MayConsume() {
 		if !period.Sleep(l.ctx, minOrderedRetryDelay) {
 			return false
 		}
@@ -82,8 +82,8 @@ const (
 // continue with the queue. goOn is false if the queue has been stopped.
 func (o *orderedDispatcher) handleMessage(l *assignedQueue, it fetchedMessage) (wait time.Duration, goOn bool) {
 	select {
-	case o.slots <- struct{}{}:
-		defer func() { <-o.slots }()
+	case o.permits <- struct{}{}:
+		defer func() { <-o.permits }()
 	case <-l.ctx.Done():
 		return 0, false
 	}
@@ -94,7 +94,7 @@ func (o *orderedDispatcher) handleMessage(l *assignedQueue, it fetchedMessage) (
 	if l.fetched.IsStale(it.Batch) {
 		return 0, true
 	}
-	if !l.Owns() {
+	if !l.MayConsume() {
 		// The queue's lock has expired. Try again until the lock is renewed or the queue is stopped.
 		return minOrderedRetryDelay, true
 	}
@@ -110,7 +110,7 @@ func (k *Consumer) applyOrderedHandlerResult(l *assignedQueue, it fetchedMessage
 	}
 	if err == nil {
 		k.m.stats.consumed.Add(1)
-		l.markFinished(it)
+		l.markCommittable(it)
 		return 0, true
 	}
 	k.recordHandlerFailure(d, err)
@@ -119,7 +119,7 @@ func (k *Consumer) applyOrderedHandlerResult(l *assignedQueue, it fetchedMessage
 			return 0, false
 		}
 		k.m.stats.consumed.Add(1)
-		l.markFinished(it)
+		l.markCommittable(it)
 		return 0, true
 	}
 	d.Attempt++

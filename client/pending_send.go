@@ -155,9 +155,9 @@ func (p *Producer) returnSendToPool(send *pendingSend) {
 	p.sendPool.Put(send)
 }
 
-// CallNext implements inflight.Callbacks: it passes the send's result to the application's callback and to the observers. For a batch of
-// merged sends, each call serves one message, and the result is false if no message is left.
-func (send *pendingSend) CallNext() bool {
+// RunNextCallback implements inflight.Callbacks: it passes the send's result to the application's callback and to the observers. For a
+// batch of merged sends, each call serves one message, and the result is false if no message is left.
+func (send *pendingSend) RunNextCallback() bool {
 	if send.merged != nil {
 		return send.runNextMergedCallback()
 	}
@@ -213,18 +213,18 @@ func (p *Producer) prepareSend(ctx context.Context, m *Message, how prepareOptio
 	return send, nil
 }
 
-// prepareAndReserveCapacity validates and encodes m, and counts it against the MaxInFlight limit.
-func (p *Producer) prepareAndReserveCapacity(ctx context.Context, m *Message, how prepareOptions) (*pendingSend, error) {
+// prepareAndReserveInFlightQuota validates and encodes m, and counts it against the MaxInFlight limit.
+func (p *Producer) prepareAndReserveInFlightQuota(ctx context.Context, m *Message, how prepareOptions) (*pendingSend, error) {
 	send, err := p.prepareSend(ctx, m, how)
 	if err != nil {
 		return nil, err
 	}
-	return send, p.reserveCapacity(ctx, send)
+	return send, p.reserveInFlightQuota(ctx, send)
 }
 
-// reserveCapacity counts a send against the MaxInFlight limit, and waits if the limit is reached, unless FailWhenFull is set. An error is
-// also reported to the observers.
-func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error {
+// reserveInFlightQuota counts a send against the MaxInFlight limit, and waits if the limit is reached, unless FailWhenFull is set. An error
+// is also reported to the observers.
+func (p *Producer) reserveInFlightQuota(ctx context.Context, send *pendingSend) error {
 	send.reservation.Bytes, send.reservation.Messages = send.sizeBytes(), send.count
 	before, waited, err := p.gate.Enter(ctx, &send.reservation, send.hasMessageCopy())
 	send.mergeable, send.err = send.hasMessageCopy() && (before >= merge.MinInFlight || p.merger.Crowded()), err
@@ -245,9 +245,9 @@ func (p *Producer) endSyncSend(send *pendingSend) {
 	p.returnSendToPool(send)
 }
 
-// endRequestOrTransactionCall ends a call of Request or SendInTransaction, after sendAndReleaseCapacity. It lets a waiting Close proceed,
-// reports the result to the observers, and returns the send to the pool.
-func (p *Producer) endRequestOrTransactionCall(send *pendingSend) {
+// endRequestReplyOrTransaction ends a call of Request or SendInTransaction, after sendAndReleaseInFlightQuota. It lets a waiting Close
+// proceed, reports the result to the observers, and returns the send to the pool.
+func (p *Producer) endRequestReplyOrTransaction(send *pendingSend) {
 	p.gate.Depart()
 	send.notifyObserversOfResult()
 	p.returnSendToPool(send)

@@ -20,7 +20,7 @@ func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.
 	}
 	send.createsTopic = r.Template
 	if send.requiredQueue == 0 {
-		send.requiredQueue = p.requiredQueueNumber(send.m, r, cluster.IsByID(ctx))
+		send.requiredQueue = p.pinnedQueueOneBasedIndex(send.m, r, cluster.IsByID(ctx))
 	}
 	if send.requiredQueue > 0 {
 		send.to = r.Write[(send.requiredQueue-1)%len(r.Write)]
@@ -30,9 +30,9 @@ func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.
 	return nil
 }
 
-// requiredQueueNumber returns the 1-based index in r.Write of the queue to which m must go, or 0 if m may go to any queue. The queue is
-// chosen by the custom Picker, else by the OrderKey, else by the message ID if byID is true.
-func (p *Producer) requiredQueueNumber(m *Message, r *cluster.Route, byID bool) int {
+// pinnedQueueOneBasedIndex returns the 1-based index in r.Write of the queue to which m must go, or 0 if m may go to any queue. The queue
+// is chosen by the custom Picker, else by the OrderKey, else by the message ID if byID is true.
+func (p *Producer) pinnedQueueOneBasedIndex(m *Message, r *cluster.Route, byID bool) int {
 	switch {
 	case p.o.pick != nil:
 		at := p.o.pick(m, toPublicQueues(m.Topic, r.Write))

@@ -30,8 +30,8 @@ type Producer struct {
 	sendPool          sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
 	stats             producerStats
 
-	fastPathSizeLimit int // body size in bytes from which tryMergeFastPath rejects a message
-	sequencers        sequencerTable
+	appendBodySizeLimit int // body size in bytes from which tryAppendToPendingBatch rejects a message
+	sequencers          sequencerTable
 
 	runningTransactions runningTransactionCounts
 	usedOneWay          atomic.Bool           // SendOneWay was used, so Flush and Close must confirm that the brokers read those messages
@@ -72,7 +72,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.failWhenFull, fmt.Errorf("producer: %w", ErrClosed))
-	p.merger, p.fastPathSizeLimit = merge.New(p.sendMergedBatch), p.mergeFastPathSizeLimit()
+	p.merger, p.appendBodySizeLimit = merge.New(p.sendMergedBatch), p.batchAppendBodySizeLimit()
 	p.sequencers.byTarget = map[merge.Target]*sendSequencer{}
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.picker = cluster.NewPicker(p.o.fastest)
@@ -106,8 +106,8 @@ func (p *Producer) close() {
 	p.c.links.GroupsChanged()
 }
 
-// withSendLimit returns ctx if it has a deadline, and otherwise a context that ends after the SendLimit.
-func (p *Producer) withSendLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+// withSendTimeout returns ctx if it has a deadline, and otherwise a context that ends after the SendLimit.
+func (p *Producer) withSendTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
@@ -117,12 +117,12 @@ func (p *Producer) withSendLimit(ctx context.Context) (context.Context, context.
 // Send sends a message and waits until the server has stored it. If the error matches [ErrUncertain], the message may have been stored
 // anyway.
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	if p.shouldLinger(m) {
 		return p.sendInLingerBatch(ctx, m)
 	}
-	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{})
+	send, err := p.prepareAndReserveInFlightQuota(ctx, m, prepareOptions{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -141,7 +141,7 @@ func (p *Producer) sendInLingerBatch(ctx context.Context, m *Message) (Sent, err
 		sent Sent
 		err  error
 	}
-	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{batched: true, copyMessage: true})
+	send, err := p.prepareAndReserveInFlightQuota(ctx, m, prepareOptions{batched: true, copyMessage: true})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -169,10 +169,10 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	if done == nil {
 		done = p.defaultSendCallback
 	}
-	if p.tryMergeFastPath(ctx, m, done) {
+	if p.tryAppendToPendingBatch(ctx, m, done) {
 		return
 	}
-	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{batched: p.shouldLinger(m), copyMessage: true})
+	send, err := p.prepareAndReserveInFlightQuota(ctx, m, prepareOptions{batched: p.shouldLinger(m), copyMessage: true})
 	if err != nil {
 		done(Sent{}, err)
 		return
@@ -195,9 +195,9 @@ func (p *Producer) defaultSendCallback(_ Sent, err error) {
 
 // SendOneWay sends a message without waiting for a response. An error means that the message cannot have arrived.
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
-	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{})
+	send, err := p.prepareAndReserveInFlightQuota(ctx, m, prepareOptions{})
 	if err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 // SendBatch sends messages in one request, and the server stores all or none. The messages must have the same topic and OrderKey, and no
 // delay.
 func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	if len(ms) == 0 {
 		return nil, nil
@@ -248,7 +248,7 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 
 // sendBatchWithRetries sends a batch, waits for the response, and returns the result of each message.
 func (p *Producer) sendBatchWithRetries(ctx context.Context, batch *pendingSend) ([]Sent, error) {
-	err := p.reserveCapacity(ctx, batch)
+	err := p.reserveInFlightQuota(ctx, batch)
 	if err == nil {
 		defer p.endSyncSend(batch)
 		_, err = p.sendWithRetries(ctx, batch, 0)

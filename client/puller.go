@@ -20,12 +20,12 @@ type Puller struct {
 	mu      sync.Mutex
 	ready   []batchWithQueue // fetched batches with messages that Poll has not returned yet
 	arrived chan struct{}
-	polled  []batchRange // messages that Poll has returned and that do not count as consumed yet
+	polled  []fetchedRange // messages that Poll has returned and that do not count as consumed yet
 }
 
-// batchRange identifies the messages with the indexes [from, to) in a fetched batch. Offsets would be ambiguous, because after a seek or an
-// offset reset the same offsets are fetched and consumed again.
-type batchRange struct {
+// fetchedRange identifies the messages with the indexes [from, to) in a fetched batch. Offsets would be ambiguous, because after a seek or
+// an offset reset the same offsets are fetched and consumed again.
+type fetchedRange struct {
 	batchWithQueue
 	from, to int
 }
@@ -115,7 +115,7 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 		p.markPolledAsConsumed()
 	}
 	for {
-		if ranges, count := p.takeBufferedMessages(make([]batchRange, 0, 4), n); count > 0 {
+		if ranges, count := p.takeBufferedMessages(make([]fetchedRange, 0, 4), n); count > 0 {
 			if got, err := p.prepareDeliveries(ctx, ranges, count); len(got) > 0 || err != nil {
 				return got, err
 			}
@@ -133,14 +133,14 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 
 // takeBufferedMessages takes at most n fetched messages for Poll. It appends their ranges to the given slice, and returns the slice and the
 // number of messages.
-func (p *Puller) takeBufferedMessages(ranges []batchRange, n int) (_ []batchRange, count int) {
+func (p *Puller) takeBufferedMessages(ranges []fetchedRange, n int) (_ []fetchedRange, count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
 		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.IsStale(b.fetchedBatch) {
 			from, to := b.TakeUpTo(n - count)
-			ranges, count = append(ranges, batchRange{b, from, to}), count+to-from
+			ranges, count = append(ranges, fetchedRange{b, from, to}), count+to-from
 			if to < len(b.Messages) {
 				break
 			}
@@ -154,7 +154,7 @@ func (p *Puller) takeBufferedMessages(ranges []batchRange, n int) (_ []batchRang
 // prepareDeliveries returns the messages in ranges with their original bodies, and records the ranges as returned by Poll. A message whose
 // body is permanently lost is omitted. If a body is temporarily unreadable, prepareDeliveries returns an error, and all the messages are
 // fetched again.
-func (p *Puller) prepareDeliveries(ctx context.Context, ranges []batchRange, count int) ([]*Delivery, error) {
+func (p *Puller) prepareDeliveries(ctx context.Context, ranges []fetchedRange, count int) ([]*Delivery, error) {
 	deliveries := make([]*Delivery, 0, count)
 	for _, s := range ranges {
 		for i := s.from; i < s.to; i++ {
@@ -179,7 +179,7 @@ func (p *Puller) prepareDeliveries(ctx context.Context, ranges []batchRange, cou
 
 // refetchRanges rewinds the queues of the given ranges, so that messages which were taken from the buffer but not returned by Poll are
 // fetched again.
-func refetchRanges(ranges []batchRange) {
+func refetchRanges(ranges []fetchedRange) {
 	for _, s := range ranges { // only the first range of each queue has an effect: Rewind ignores batches fetched before a rewind
 		s.assigned.fetched.Rewind(s.fetchedBatch, s.from)
 	}
@@ -222,7 +222,7 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.polled = slices.DeleteFunc(p.polled, func(s batchRange) bool {
+	p.polled = slices.DeleteFunc(p.polled, func(s fetchedRange) bool {
 		// If the seek failed because the queue was reassigned, forget the polled messages that the caller wants to read again, so that the
 		// queue's final commit does not skip them.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset

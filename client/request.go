@@ -42,7 +42,7 @@ func (r *pendingReplies) remove(id string) chan *Delivery {
 // Request sends a message and waits for its consumer's reply. Errors: [ErrNoReply] if the message was stored but no reply came in time, and
 // the errors of [Producer.Send].
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	send, err := p.prepareSend(ctx, m, prepareOptions{})
 	if err != nil {
@@ -57,13 +57,13 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	send.props = message.AppendProperty(send.props, message.PropertyCorrelationID, correlation)
 	send.props = message.AppendProperty(send.props, message.PropertyReplyToClient, p.c.id)
 	send.props = message.AppendProperty(send.props, message.PropertyTTL, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
-	if err := p.reserveCapacity(ctx, send); err != nil {
+	if err := p.reserveInFlightQuota(ctx, send); err != nil {
 		return nil, err
 	}
 	reply := p.c.replies.register(correlation)
 	defer p.c.replies.remove(correlation)
-	defer p.endRequestOrTransactionCall(send)
-	if _, err := p.sendAndReleaseCapacity(ctx, send); err != nil {
+	defer p.endRequestReplyOrTransaction(send)
+	if _, err := p.sendAndReleaseInFlightQuota(ctx, send); err != nil {
 		return nil, err
 	}
 	defer send.link.Expect()() // the broker will push the reply on this connection, as a server-to-client request
@@ -79,7 +79,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 
 // Reply answers a message that was sent with [Producer.Request], or as a request by another RocketMQ client. The topic of m is ignored.
 func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (err error) {
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	if request == nil || m == nil {
 		return invalidErrorf("Reply: the request or the message is nil")
@@ -99,7 +99,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 		send.props = message.AppendProperty(send.props, name, request.Property(name))
 	}
 	send.props = message.AppendProperty(send.props, message.PropertyMessageType, "reply")
-	if err := p.reserveCapacity(ctx, send); err != nil {
+	if err := p.reserveInFlightQuota(ctx, send); err != nil {
 		return err
 	}
 	defer func() {

@@ -55,7 +55,7 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 		return fmt.Errorf("producer: %w", ErrClosed)
 	}
 	defer p.gate.Depart()
-	ctx, cancel := p.withSendLimit(ctx)
+	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	if err := p.c.resendDeadLetter(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {
 		return fmt.Errorf("resend message %s: %w", d.ID(), err)

@@ -57,8 +57,8 @@ type sequencerTable struct {
 	byTarget map[merge.Target]*sendSequencer
 }
 
-// maxSequencers is the number of sendSequencers at which a producer removes the idle ones.
-const maxSequencers = 1 << 14
+// sequencerCleanupThreshold is the number of sendSequencers at which a producer removes the idle ones.
+const sequencerCleanupThreshold = 1 << 14
 
 // errSendBlocked is the cause reported for a send that fails while it waits in a sendSequencer, unless an earlier attempt left an error.
 var errSendBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
@@ -88,7 +88,7 @@ func (p *Producer) addSequencer(to merge.Target) *sendSequencer {
 	if t.byTarget[to] != nil {
 		return t.byTarget[to]
 	}
-	if len(t.byTarget) >= maxSequencers {
+	if len(t.byTarget) >= sequencerCleanupThreshold {
 		maps.DeleteFunc(t.byTarget, func(_ merge.Target, s *sendSequencer) bool { return s.retireIfIdle() })
 	}
 	s := &sendSequencer{p: p}
@@ -211,9 +211,9 @@ func (s *sendSequencer) failBlockedSend(h *blockedSend, why error) {
 func (s *sendSequencer) drainBlockedSends() {
 	p := s.p
 	for failing, done := false, false; !done; done = s.writeBlockedSends() {
-		switch h := s.takeOldestWhenIdle(); {
+		switch h := s.awaitResponsesAndTakeOldestSend(); {
 		case h == nil:
-		case p.grace.Err() != nil, failing && p.isClosingAndSendOverdue(h.send):
+		case p.grace.Err() != nil, failing && p.hasTimedOutDuringClose(h.send):
 			s.failBlockedSend(h, ErrClosed)
 		default:
 			sent, err := p.sendWithRetries(h.ctx, h.send, h.send.attempts)
@@ -227,8 +227,9 @@ func (s *sendSequencer) drainBlockedSends() {
 	}
 }
 
-// takeOldestWhenIdle waits until no request is in flight. It then removes and returns the oldest waiting send, or nil if there is none.
-func (s *sendSequencer) takeOldestWhenIdle() *blockedSend {
+// awaitResponsesAndTakeOldestSend waits until no request is in flight. It then removes and returns the oldest waiting send, or nil if there
+// is none.
+func (s *sendSequencer) awaitResponsesAndTakeOldestSend() *blockedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.inFlight > 0 {

@@ -70,9 +70,9 @@ func (c *Client) shutdownAsyncIfInHandler(ctx context.Context, members []*groupM
 	return shutdown(ctx, closeGracefully, abortSteps...)
 }
 
-// abortStepWait is how long the function shutdown waits for closing to complete after each of its abortSteps. The wait lets final commits
-// and callbacks finish, since the process may exit as soon as shutdown returns.
-const abortStepWait = 100 * time.Millisecond
+// waitAfterAbortStep is how long the function shutdown waits for closing to complete after each of its abortSteps. The wait lets final
+// commits and callbacks finish, since the process may exit as soon as shutdown returns.
+const waitAfterAbortStep = 100 * time.Millisecond
 
 // shutdown calls closeGracefully and waits for it. If ctx ends first, shutdown calls abortSteps one by one, from the mildest to the most
 // forceful, until closeGracefully returns.
@@ -90,7 +90,7 @@ func shutdown(ctx context.Context, closeGracefully func() error, abortSteps ...f
 		select {
 		case err := <-done:
 			return errors.Join(ctxErr, err)
-		case <-time.After(abortStepWait):
+		case <-time.After(waitAfterAbortStep):
 		}
 	}
 	return ctxErr

@@ -71,7 +71,7 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	if local == nil {
 		return Sent{}, invalidErrorf("SendInTransaction: the local transaction is nil")
 	}
-	send, cancel := p.withSendLimit(ctx)
+	send, cancel := p.withSendTimeout(ctx)
 	defer cancel()
 	half, err := p.prepareSend(ctx, m, prepareOptions{})
 	if err != nil {
@@ -81,14 +81,14 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	half.props = message.AppendProperty(half.props, message.PropertyHalf, "true")
 	half.props = message.AppendProperty(half.props, message.PropertyProducerGroup, p.group)
 	half.needsHeartbeat = true
-	if err := p.reserveCapacity(send, half); err != nil {
+	if err := p.reserveInFlightQuota(send, half); err != nil {
 		return Sent{}, err
 	}
-	defer p.endRequestOrTransactionCall(half)
+	defer p.endRequestReplyOrTransaction(half)
 	// Record the transaction before the send, because the server may ask for its outcome before the send's response arrives.
 	p.runningTransactions.add(half.id, 1)
 	defer p.runningTransactions.add(half.id, -1)
-	sent, err := p.sendAndReleaseCapacity(send, half)
+	sent, err := p.sendAndReleaseInFlightQuota(send, half)
 	if err != nil {
 		return Sent{}, err
 	}

@@ -77,5 +77,5 @@ func (k *Consumer) applyUnorderedHandlerResult(l *assignedQueue, it fetchedMessa
 		}
 	}
 	k.m.stats.consumed.Add(1)
-	l.markFinished(it)
+	l.markCommittable(it)
 }

@@ -10,9 +10,9 @@ const MaxBatch = 32767
 // and properties length.
 const batchMemberOverhead = 4 + 4 + 4 + 4 + 4 + 2
 
-// longPropertiesMarker is written in the 16-bit properties length of a batched message whose properties exceed MaxProperties. The
+// oversizedPropertiesMarker is written in the 16-bit properties length of a batched message whose properties exceed MaxProperties. The
 // properties then take up the rest of that message.
-const longPropertiesMarker = -1
+const oversizedPropertiesMarker = -1
 
 // A BatchReader iterates over the messages ("members") in the body of a batch send request, without copying. It ignores each message's
 // magic number and CRC, because clients write zeros in those fields.
@@ -54,7 +54,7 @@ func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	}
 	body, b = b[20:20+n:20+n], b[20+n:]
 	n, props = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
-	if n != int64(len(props)) && (n != longPropertiesMarker || len(props) <= MaxProperties) {
+	if n != int64(len(props)) && (n != oversizedPropertiesMarker || len(props) <= MaxProperties) {
 		return r.stopWithFormatError("properties length", n, int64(len(props)), ErrMalformed)
 	}
 	r.count++
@@ -77,7 +77,7 @@ func (r *BatchReader) Err() error { return r.err }
 func AppendBatchMember(dst []byte, flag int32, body, props []byte) []byte {
 	length := len(props)
 	if length > MaxProperties {
-		length = longPropertiesMarker
+		length = oversizedPropertiesMarker
 	}
 	dst = binary.BigEndian.AppendUint32(dst, uint32(batchMemberOverhead+len(body)+len(props)))
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)

@@ -86,9 +86,9 @@ func newUniqueKeyGenerator() *uniqueKeyGenerator {
 	return &uniqueKeyGenerator{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// reserveStamps reserves n consecutive stamps and returns the first. A stamp is the variable part of a unique key: the time in ms since
-// 1970, followed by a 16-bit counter. Stamps always increase, even if the clock stops or goes back.
-func (k *uniqueKeyGenerator) reserveStamps(nowMs, n uint64) uint64 {
+// reserveTimeAndCounter reserves n consecutive stamps and returns the first. A stamp is the variable part of a unique key: the time in ms
+// since 1970, followed by a 16-bit counter. Stamps always increase, even if the clock stops or goes back.
+func (k *uniqueKeyGenerator) reserveTimeAndCounter(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
 		v := max(last+1, nowMs<<16)
@@ -115,11 +115,11 @@ func (k *uniqueKeyGenerator) monthOf(ms uint64) *calendarMonth {
 }
 
 func (k *uniqueKeyGenerator) appendNewKey(dst []byte, now time.Time) []byte {
-	return k.appendKeyForStamp(dst, k.reserveStamps(uint64(now.UnixMilli()), 1))
+	return k.appendKey(dst, k.reserveTimeAndCounter(uint64(now.UnixMilli()), 1))
 }
 
-// appendKeyForStamp appends a unique key to dst, in hex. v is the key's time and counter, as returned by reserveStamps.
-func (k *uniqueKeyGenerator) appendKeyForStamp(dst []byte, v uint64) []byte {
+// appendKey appends a unique key to dst, in hex. v is the key's time and counter, as returned by reserveTimeAndCounter.
+func (k *uniqueKeyGenerator) appendKey(dst []byte, v uint64) []byte {
 	ms := v >> 16
 	m := k.monthOf(ms)
 	var b [uniqueKeySize]byte
@@ -153,13 +153,13 @@ func (s *KeySequence) Append(dst []byte) []byte {
 	const reserved = 64
 	fresh := s.next == s.end
 	if fresh {
-		s.next = globalKeyGenerator.reserveStamps(uint64(time.Now().UnixMilli()), reserved)
+		s.next = globalKeyGenerator.reserveTimeAndCounter(uint64(time.Now().UnixMilli()), reserved)
 		s.end = s.next + reserved
 	}
 	v := s.next
 	s.next++
 	if fresh || v%256 == 0 { // re-encode the cached key only if more than its last two hex digits change
-		globalKeyGenerator.appendKeyForStamp(s.last[:0], v)
+		globalKeyGenerator.appendKey(s.last[:0], v)
 	}
 	return append(append(dst, s.last[:len(s.last)-2]...), upperHex[v>>4&15], upperHex[v&15])
 }

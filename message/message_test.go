@@ -279,7 +279,7 @@ func TestASequenceMakesKeysThatNobodyElseGets(t *testing.T) {
 			require.False(t, seen[key], key)
 			seen[key] = true
 		}
-		require.Equal(t, globalKeyGenerator.appendKeyForStamp(nil, a.next-1)[:30], a.last[:30])
+		require.Equal(t, globalKeyGenerator.appendKey(nil, a.next-1)[:30], a.last[:30])
 	}
 }
 

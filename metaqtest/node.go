@@ -62,7 +62,7 @@ func (n *Node) start() {
 	n.c.t.Helper()
 	config, killed := n.c.config, new(atomic.Bool)
 	n.killed = killed
-	n.eachPort(func(p *reservedPort) { p.setHideCloses(false) })
+	n.eachPort(func(p *reservedPort) { p.setPowerCut(false) })
 	n.node.Start(context.Background(), testcluster.Config{Settings: config.settings, Join: n.c.cluster, Configure: func(o *server.Options) {
 		o.Disk, o.Boot, o.NoLoop, o.Now, o.Log = n.disk, strconv.Itoa(n.powerCuts), true, config.clock.now, config.log.With("node", n.Addr())
 		o.Listen = func(_, address string) (net.Listener, error) { return n.listen(killed, address) }
@@ -106,7 +106,7 @@ func (n *Node) crash(percent int, silent bool) {
 	n.node.Kill(func() {
 		n.killed.Store(true)
 		// Disconnect the clients before copying the disk, so that none gets an acknowledgement for data that the copy lacks.
-		n.eachPort(func(p *reservedPort) { p.setHideCloses(silent); p.disconnect() })
+		n.eachPort(func(p *reservedPort) { p.setPowerCut(silent); p.disconnect() })
 		n.disk = diskAfterCrash(n.disk, percent)
 		if percent < 100 {
 			n.powerCuts++

@@ -47,7 +47,7 @@ func (p *reservedPort) acceptLoop() {
 		}
 		fc := &faultConn{Conn: conn, port: p, responseFaults: map[int32]*Fault{}}
 		p.mu.Lock()
-		p.keepOpenForClient(fc)
+		p.keepSocketOpenInPowerCut(fc)
 		l := p.serverListener
 		if l == nil || p.refusing {
 			l = nil
@@ -64,12 +64,12 @@ func (p *reservedPort) acceptLoop() {
 func (p *reservedPort) close() {
 	p.ln.Close()
 	<-p.done
-	p.setHideCloses(false)
+	p.setPowerCut(false)
 }
 
-// setHideCloses starts or ends the simulation of a power cut. While silent is true, connections stay open for the clients even if the
+// setPowerCut starts or ends the simulation of a power cut. While silent is true, connections stay open for the clients even if the
 // server closes them.
-func (p *reservedPort) setHideCloses(silent bool) {
+func (p *reservedPort) setPowerCut(silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.keptOpen {
@@ -77,13 +77,13 @@ func (p *reservedPort) setHideCloses(silent bool) {
 	}
 	p.hideCloses, p.keptOpen = silent, nil
 	for fc := range p.conns {
-		p.keepOpenForClient(fc)
+		p.keepSocketOpenInPowerCut(fc)
 	}
 }
 
-// keepOpenForClient duplicates a connection's socket descriptor during a simulated power cut, so that the client does not notice when the
-// server closes the connection. At other times it does nothing. REQUIRES: mu is held.
-func (p *reservedPort) keepOpenForClient(fc *faultConn) {
+// keepSocketOpenInPowerCut duplicates a connection's socket descriptor during a simulated power cut, so that the client does not notice
+// when the server closes the connection. At other times it does nothing. REQUIRES: mu is held.
+func (p *reservedPort) keepSocketOpenInPowerCut(fc *faultConn) {
 	if tcp, ok := fc.Conn.(*net.TCPConn); ok && p.hideCloses {
 		if f, err := tcp.File(); err == nil { // an error means that the connection is already closed
 			p.keptOpen = append(p.keptOpen, f)

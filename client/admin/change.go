@@ -32,13 +32,13 @@ func (c *Client) sendChangeToBrokers(ctx context.Context, what string, brokers [
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", what, b.Name, err)
 		}
-		c.reportServerNotice(answer)
+		c.reportResponseRemark(answer)
 	}
 	return nil
 }
 
-// reportServerNotice passes the informational text of a successful response, if there is any, to the callback Options.Note.
-func (c *Client) reportServerNotice(answer *protocol.Command) {
+// reportResponseRemark passes the informational text of a successful response, if there is any, to the callback Options.Note.
+func (c *Client) reportResponseRemark(answer *protocol.Command) {
 	if note, ok := answer.Ext.Get(protocol.FieldRemark); ok && c.o.Note != nil {
 		c.o.Note(string(note))
 	}

@@ -51,7 +51,7 @@ type Client struct {
 
 	mu            sync.Mutex
 	conns         map[string]*remoting.Client
-	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retireConn
+	retired       map[string]*remoting.Client // by address, the last connection that timed out; see stopUsingConn
 	currentServer string                      // address of the name server in use; one of Client.servers
 	brokers       []Broker                    // cached broker list; nil before the first fetch, or if any broker is replicated
 	brokerNames   map[string]string           // name of a replicated broker, by each address that its leader has had
@@ -124,10 +124,10 @@ func closeAndWait(conn *remoting.Client) {
 	<-conn.Done()
 }
 
-// retireConn stops using the connection to addr after a request has timed out, so that the next request dials again. The host name may
+// stopUsingConn stops using the connection to addr after a request has timed out, so that the next request dials again. The host name may
 // resolve to another machine by now, and TCP needs minutes to notice a dead peer. The connection stays open, because other requests may
 // still get their responses. It is closed when the next connection to addr is retired.
-func (c *Client) retireConn(addr string) {
+func (c *Client) stopUsingConn(addr string) {
 	c.mu.Lock()
 	silent, older := c.conns[addr], c.retired[addr]
 	if silent != nil {
@@ -193,7 +193,7 @@ func (c *Client) callWithTimeout(
 	ctx context.Context, timeout time.Duration, addr string, code int32, h requestHeader, body []byte, acceptedCodes ...int32,
 ) (answer *protocol.Command, err error) {
 	if !isIdempotent(code) {
-		if addr, err = c.confirmedLeaderAddr(ctx, addr); err != nil {
+		if addr, err = c.probeLeaderAddr(ctx, addr); err != nil {
 			return nil, err
 		}
 		return c.callOnce(ctx, timeout, addr, code, h, body, acceptedCodes...)

@@ -33,10 +33,10 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		return known, nil
 	}
 	var info protocol.ClusterInfo
-	err := c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
+	err := c.callJSON(ctx, currentNameServerAlias, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
 	switch {
 	case hasResponseCode(err, protocol.RespRequestCodeNotSupported):
-		self, err := c.standaloneBroker(ctx)
+		self, err := c.brokerWithoutNameServer(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -72,8 +72,8 @@ func masterAddr(addrs map[int64]string) string {
 	return addrs[lowest]
 }
 
-// standaloneBroker describes the connected server, for the case that it is a broker and not a name server.
-func (c *Client) standaloneBroker(ctx context.Context) (Broker, error) {
+// brokerWithoutNameServer describes the connected server, for the case that it is a broker and not a name server.
+func (c *Client) brokerWithoutNameServer(ctx context.Context) (Broker, error) {
 	config, err := c.Config(ctx, c.currentNameServer())
 	if err != nil {
 		return Broker{}, err
@@ -110,9 +110,9 @@ func compareQueues(a, b Queue) int {
 // Route returns the route of a topic. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
-	err := c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	err := c.callJSON(ctx, currentNameServerAlias, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
 	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
-		return c.standaloneRoute(ctx, topic)
+		return c.routeWithoutNameServer(ctx, topic)
 	}
 	if err != nil {
 		return Route{}, err
@@ -132,8 +132,8 @@ func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	return r, nil
 }
 
-// standaloneRoute builds a topic's route from its configuration, for the case that the connected server is not a name server.
-func (c *Client) standaloneRoute(ctx context.Context, topic string) (Route, error) {
+// routeWithoutNameServer builds a topic's route from its configuration, for the case that the connected server is not a name server.
+func (c *Client) routeWithoutNameServer(ctx context.Context, topic string) (Route, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return Route{}, err

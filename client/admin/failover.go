@@ -11,12 +11,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// nameServerPlaceholder is a placeholder address that resolves to the name server currently in use.
-const nameServerPlaceholder = "the name server"
+// currentNameServerAlias is a placeholder address that resolves to the name server currently in use.
+const currentNameServerAlias = "the name server"
 
 const (
-	// failoverWindowInTimeouts is how long a request keeps retrying after its first failure, in multiples of Options.Timeout.
-	failoverWindowInTimeouts = 4
+	// failoverTimeoutMultiplier is how long a request keeps retrying after its first failure, in multiples of Options.Timeout.
+	failoverTimeoutMultiplier = 4
 	// failoverPause is the pause between two attempts of a request.
 	failoverPause = 100 * time.Millisecond
 )
@@ -32,23 +32,23 @@ func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr st
 			return err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.retireConn(at)
+			c.stopUsingConn(at)
 		}
 		if tries == 1 {
 			first = time.Now()
 		}
 		var retryWindow time.Duration
 		if replicated {
-			retryWindow = failoverWindowInTimeouts * c.o.Timeout
+			retryWindow = failoverTimeoutMultiplier * c.o.Timeout
 		} else if errorDetail(err) == protocol.DetailNoLeader {
 			// "No leader" is retried even if the server is not known to be replicated. A new client may get this error from a node in
 			// a minority partition before the client has learned about the replicas.
 			retryWindow = c.o.Timeout
 		}
-		if addr == nameServerPlaceholder || replicated {
+		if addr == currentNameServerAlias || replicated {
 			c.rotateNameServer(at)
 		}
-		if untried := addr == nameServerPlaceholder && tries < len(c.servers); !untried && time.Since(first) >= retryWindow {
+		if untried := addr == currentNameServerAlias && tries < len(c.servers); !untried && time.Since(first) >= retryWindow {
 			return err
 		}
 		select {
@@ -56,15 +56,15 @@ func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr st
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		}
-		if addr != nameServerPlaceholder {
+		if addr != currentNameServerAlias {
 			_, _ = c.Brokers(ctx) // refreshes the leaders' addresses; after an error, the old ones are used
 		}
 	}
 }
 
-// confirmedLeaderAddr returns the address to which to send a request that must not be retried. For a replicated broker, it repeats a
+// probeLeaderAddr returns the address to which to send a request that must not be retried. For a replicated broker, it repeats a
 // read-only request until a leader responds, and returns that leader's address. For any other server, it returns addr.
-func (c *Client) confirmedLeaderAddr(ctx context.Context, addr string) (string, error) {
+func (c *Client) probeLeaderAddr(ctx context.Context, addr string) (string, error) {
 	if _, replicated := c.currentAddr(addr); !replicated {
 		return addr, nil
 	}
@@ -80,11 +80,11 @@ func (c *Client) confirmedLeaderAddr(ctx context.Context, addr string) (string, 
 }
 
 // currentAddr translates an address that may be outdated: to the last known leader if addr belongs to a replicated broker, or to the name
-// server in use if addr is nameServerPlaceholder. replicated reports whether the server is part of a replicated cluster.
+// server in use if addr is currentNameServerAlias. replicated reports whether the server is part of a replicated cluster.
 func (c *Client) currentAddr(addr string) (at string, replicated bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if addr == nameServerPlaceholder {
+	if addr == currentNameServerAlias {
 		return c.currentServer, len(c.leaderAddrs) > 0
 	}
 	if name, ok := c.brokerNames[addr]; ok {
@@ -94,7 +94,7 @@ func (c *Client) currentAddr(addr string) (at string, replicated bool) {
 }
 
 func (c *Client) currentNameServer() string {
-	at, _ := c.currentAddr(nameServerPlaceholder)
+	at, _ := c.currentAddr(currentNameServerAlias)
 	return at
 }
 

@@ -121,13 +121,13 @@ func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 		props = message.AppendProperty(props, message.PropertyWait, "true")
 	}
 	h.Properties = &protocol.Field{Value: props}
-	return sendRequest{code, shortSendHeader{&h}, body, sent}, nil
+	return sendRequest{code, sendHeaderV2{&h}, body, sent}, nil
 }
 
-// shortSendHeader encodes the header of a send request with one-letter field names, as RocketMQ's SEND_MESSAGE_V2 requires.
-type shortSendHeader struct{ h *protocol.SendMessageRequest }
+// sendHeaderV2 encodes the header of a send request with one-letter field names, as RocketMQ's SEND_MESSAGE_V2 requires.
+type sendHeaderV2 struct{ h *protocol.SendMessageRequest }
 
-func (s shortSendHeader) Encode(e *protocol.Ext) {
+func (s sendHeaderV2) Encode(e *protocol.Ext) {
 	s.h.EncodeShort(e)
 	e.SetBool("m", s.h.Batch)
 }
@@ -176,12 +176,12 @@ type Message struct {
 
 // ToMessage converts a stored record to a Message. The Message shares no memory with r, so the caller may reuse r.
 func ToMessage(broker string, r *message.Record) Message {
-	return toMessage(broker, r, new(decompressionBudgetBytes))
+	return toMessage(broker, r, new(maxDecompressedResponseBytes))
 }
 
-// decompressionBudgetBytes limits the total decompressed size of the message bodies in one response. Once the limit is reached, no further
-// body is decompressed.
-const decompressionBudgetBytes = compress.MaxSize / 2
+// maxDecompressedResponseBytes limits the total decompressed size of the message bodies in one response. Once the limit is reached, no
+// further body is decompressed.
+const maxDecompressedResponseBytes = compress.MaxSize / 2
 
 func toMessage(broker string, r *message.Record, budget *int) Message {
 	r = overflow.Whole(r)
@@ -199,12 +199,12 @@ func toMessage(broker string, r *message.Record, budget *int) Message {
 	return m
 }
 
-// parseMessages decodes the concatenated records in b. When the decompressed bodies have reached decompressionBudgetBytes, it stops and
+// parseMessages decodes the concatenated records in b. When the decompressed bodies have reached maxDecompressedResponseBytes, it stops and
 // sets *next to the queue offset of the first omitted message. If next is nil, it instead returns the remaining messages with compressed
 // bodies.
 func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages []Message, err error) {
 	var r message.Record
-	for budget := decompressionBudgetBytes; len(b) > 0; {
+	for budget := maxDecompressedResponseBytes; len(b) > 0; {
 		n, err := r.Parse(b)
 		if err != nil {
 			return messages, err

@@ -142,34 +142,34 @@ func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error)
 
 // Place is a seek target that applies to any queue: the start, the end, a time or an offset. [Client.Find] converts it to an offset.
 type Place struct {
-	kind  placeKind
+	kind  seekTargetKind
 	value int64
 }
 
-type placeKind byte
+type seekTargetKind byte
 
 const (
-	placeEarliest placeKind = iota
-	placeLatest
-	placeTime
-	placeOffset
+	seekEarliest seekTargetKind = iota
+	seekLatest
+	seekTime
+	seekOffset
 )
 
 // Earliest returns the Place of the oldest message.
-func Earliest() Place { return Place{kind: placeEarliest} }
+func Earliest() Place { return Place{kind: seekEarliest} }
 
 // Latest returns the Place at the end of the queue.
-func Latest() Place { return Place{kind: placeLatest} }
+func Latest() Place { return Place{kind: seekLatest} }
 
 // AtTime returns the Place of the first message stored at or after a time, given in ms since 1970.
-func AtTime(ms int64) Place { return Place{kind: placeTime, value: ms} }
+func AtTime(ms int64) Place { return Place{kind: seekTime, value: ms} }
 
 // AtOffset returns the Place of the message with the given offset.
-func AtOffset(offset int64) Place { return Place{kind: placeOffset, value: offset} }
+func AtOffset(offset int64) Place { return Place{kind: seekOffset, value: offset} }
 
 // Find returns the offset in queue q that the seek target p refers to. An offset outside the queue's range is an error.
 func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
-	if p.kind == placeTime {
+	if p.kind == seekTime {
 		return c.OffsetAt(ctx, q, p.value)
 	}
 	first, next, err := c.Bounds(ctx, q)
@@ -182,9 +182,9 @@ func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 // offsetInQueue returns the offset that p refers to in a queue whose offsets range from first to next. p must not come from AtTime.
 func (p Place) offsetInQueue(q Queue, first, next int64) (int64, error) {
 	switch p.kind {
-	case placeEarliest:
+	case seekEarliest:
 		return first, nil
-	case placeLatest:
+	case seekLatest:
 		return next, nil
 	}
 	if p.value < first || p.value > next {
@@ -226,7 +226,7 @@ func (c *Client) PlanReset(ctx context.Context, group, topic string, to Place) (
 	plan := make([]Reset, 0, len(offsets))
 	for _, o := range offsets {
 		at := int64(0)
-		if to.kind == placeTime {
+		if to.kind == seekTime {
 			at, err = c.OffsetAt(ctx, o.Queue, to.value)
 		} else {
 			at, err = to.offsetInQueue(o.Queue, o.Min, o.Max)

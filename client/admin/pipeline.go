@@ -14,8 +14,8 @@ import (
 // ErrPipelineFailed means that a [Pipeline] starts no more sends, because an earlier one has failed.
 var ErrPipelineFailed = errors.New("an earlier send has failed")
 
-// leaderCheckIdleTime is the idle time after which a pipeline checks that a broker still has the same leader.
-const leaderCheckIdleTime = time.Second
+// recheckLeaderAfterIdle is the idle time after which a pipeline checks that a broker still has the same leader.
+const recheckLeaderAfterIdle = time.Second
 
 // Pipeline sends messages without waiting for the responses to earlier sends. Each queue stores its messages in the order of the calls to
 // Start. The caller must limit the number of pending sends. Only one goroutine may call Start.
@@ -24,12 +24,12 @@ const leaderCheckIdleTime = time.Second
 // send to the same queue.
 type Pipeline struct {
 	c       *Client
-	brokers map[string]*pipelineBroker
+	brokers map[string]*pipelineConn
 	failed  atomic.Bool
 }
 
-// pipelineBroker is a pipeline's state for one broker. All sends to that broker use one connection.
-type pipelineBroker struct {
+// pipelineConn is a pipeline's state for one broker. All sends to that broker use one connection.
+type pipelineConn struct {
 	addr       string
 	conn       *remoting.Client
 	lastUsed   time.Time
@@ -64,7 +64,7 @@ func (s *PendingSend) InDoubt() bool {
 }
 
 // Pipeline returns a new [Pipeline].
-func (c *Client) Pipeline() *Pipeline { return &Pipeline{c: c, brokers: map[string]*pipelineBroker{}} }
+func (c *Client) Pipeline() *Pipeline { return &Pipeline{c: c, brokers: map[string]*pipelineConn{}} }
 
 // Start sends messages to a queue, as one batch if there are several, and does not wait for the response. If Start returns an error, none
 // of the messages is stored.
@@ -103,18 +103,18 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 
 // connectBroker returns the pipeline's state for the broker of queue q, connected to the broker's leader. It replaces the connection only
 // while no send is pending, so that sends are not reordered.
-func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineBroker, error) {
+func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineConn, error) {
 	b := p.brokers[q.Broker]
 	if b == nil {
-		b = &pipelineBroker{lastSends: map[int32]*PendingSend{}}
+		b = &pipelineConn{lastSends: map[int32]*PendingSend{}}
 		p.brokers[q.Broker] = b
 	}
-	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.lastUsed) < leaderCheckIdleTime {
+	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.lastUsed) < recheckLeaderAfterIdle {
 		return b, nil
 	}
 	addr, err := p.c.queueAddr(ctx, q)
 	if err == nil {
-		addr, err = p.c.confirmedLeaderAddr(ctx, addr)
+		addr, err = p.c.probeLeaderAddr(ctx, addr)
 	}
 	if err == nil {
 		b.addr, b.orderKnown = addr, b.orderKnown && addr == b.addr // a new leader may be an older release that reorders sends
@@ -124,7 +124,7 @@ func (p *Pipeline) connectBroker(ctx context.Context, q Queue) (*pipelineBroker,
 }
 
 // awaitPreviousSend waits until the previous send to a queue is complete, unless the broker itself keeps sends in order.
-func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineBroker, q Queue) error {
+func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineConn, q Queue) error {
 	last := b.lastSends[q.ID]
 	if last == nil {
 		return nil

@@ -31,7 +31,7 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
 	answer, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 	if err == nil {
-		c.reportServerNotice(answer)
+		c.reportResponseRemark(answer)
 	}
 	return err
 }

@@ -67,7 +67,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		return t
 	}
 	var names protocol.TopicList
-	err = c.callJSON(ctx, nameServerPlaceholder, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
+	err = c.callJSON(ctx, currentNameServerAlias, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
 	if err != nil && !hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 
 // DeleteRoute removes a topic's route from the name server, after the topic was deleted from its brokers. DeleteTopic already does so.
 func (c *Client) DeleteRoute(ctx context.Context, name string) error {
-	_, err := c.call(ctx, nameServerPlaceholder, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
+	_, err := c.call(ctx, currentNameServerAlias, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
 	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil
 	}

@@ -99,14 +99,14 @@ func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]Trace
 			}
 		}
 	}
-	completeConsumedEvents(events)
+	fillMissingTraceFields(events)
 	slices.SortStableFunc(events, func(a, b TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
 	return events, nil
 }
 
-// completeConsumedEvents fills in the group, region, retry count and time of each TraceConsumed event from the matching TraceGiven event.
+// fillMissingTraceFields fills in the group, region, retry count and time of each TraceConsumed event from the matching TraceGiven event.
 // Older clients report these fields only in the TraceGiven event.
-func completeConsumedEvents(events []TraceEvent) {
+func fillMissingTraceFields(events []TraceEvent) {
 	begun := map[string]*TraceEvent{}
 	for i := range events {
 		if e := &events[i]; e.Kind == TraceGiven {

@@ -96,7 +96,7 @@ func TestC016OldTracesHaveFewerFields(t *testing.T) {
 	require.Equal(t, new(false), events[3].Success, "the oldest producers do not tell the offset id")
 	require.Empty(t, events[3].OffsetID)
 	require.Equal(t, events[1], events[4])
-	completeConsumedEvents(events)
+	fillMissingTraceFields(events)
 	require.Equal(t, TraceEvent{Kind: TraceConsumed, RequestID: "REQ", MessageID: "M1", Cost: 4, Success: new(true), Group: "CG", Region: "R", Time: 6, Retries: 1}, events[2])
 }
 
@@ -130,6 +130,6 @@ func FuzzParseTrace(f *testing.F) {
 		for _, e := range events {
 			require.Contains(t, []string{TraceSent, TraceGiven, TraceConsumed, TraceTransaction, TraceRecalled}, e.Kind)
 		}
-		completeConsumedEvents(events)
+		fillMissingTraceFields(events)
 	})
 }

@@ -52,7 +52,7 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 		if !c.ns.Has(group) {
 			continue
 		}
-		t, err := c.trackInGroup(ctx, brokers[0], &m, c.ns.Unwrap(group))
+		t, err := c.consumptionStatus(ctx, brokers[0], &m, c.ns.Unwrap(group))
 		if err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	return tracks, nil
 }
 
-// trackInGroup returns the consumption status of a message in one group.
-func (c *Client) trackInGroup(ctx context.Context, b Broker, m *Message, group string) (Track, error) {
+// consumptionStatus returns the consumption status of a message in one group.
+func (c *Client) consumptionStatus(ctx context.Context, b Broker, m *Message, group string) (Track, error) {
 	t := Track{Group: group}
 	members, err := c.Members(ctx, group)
 	if err != nil {
@@ -90,13 +90,13 @@ func (c *Client) trackInGroup(ctx context.Context, b Broker, m *Message, group s
 			}
 		}
 	}
-	t.State = t.deriveState(m.Offset, wanted, members.Model == string(protocol.Broadcasting))
+	t.State = t.consumptionState(m.Offset, wanted, members.Model == string(protocol.Broadcasting))
 	return t, nil
 }
 
-// deriveState returns the TrackState of the message at offset; wanted is true if the group's filter accepts the message. The committed
+// consumptionState returns the TrackState of the message at offset; wanted is true if the group's filter accepts the message. The committed
 // offset is checked before the member count, so a consumed message stays consumed after all members have disconnected.
-func (t *Track) deriveState(offset int64, wanted, broadcasting bool) TrackState {
+func (t *Track) consumptionState(offset int64, wanted, broadcasting bool) TrackState {
 	switch {
 	case broadcasting:
 		return TrackBroadcasting

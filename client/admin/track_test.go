@@ -22,7 +22,7 @@ func TestWhatBecameOfAMessage(t *testing.T) {
 		{"gone", Track{Committed: 5, Pulled: 6}, true, false, TrackOffline},
 		{"broadcasting", Track{Members: 1, Committed: 6}, true, true, TrackBroadcasting},
 	} {
-		require.Equal(t, test.want, test.track.deriveState(5, test.wanted, test.broadcasting), test.name)
+		require.Equal(t, test.want, test.track.consumptionState(5, test.wanted, test.broadcasting), test.name)
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *claim) acquire(ctx context.Context) (state State, until time.Time, err 
 	lease := c.d.o.lease
 	for range 3 {
 		until = time.Now().Add(lease)
-		state, err = c.claimRecords(ctx)
+		state, err = c.leaseDedupRecords(ctx)
 		if err != nil || state != Mine || time.Until(until) > lease/2 {
 			return state, until, err
 		}
@@ -35,32 +35,32 @@ func (c *claim) acquire(ctx context.Context) (state State, until time.Time, err 
 	return Taken, until, fmt.Errorf("the store takes more than %v (option Lease) to answer", lease)
 }
 
-// claimRecords leases the deduplication records of the message (see records.Names). It first claims the plain record, which has no topic in
-// its name. If the key is scoped by topic, it then claims the record for the message's topic and returns that record's state.
+// leaseDedupRecords leases the deduplication records of the message (see records.Names). It first claims the plain record, which has no
+// topic in its name. If the key is scoped by topic, it then claims the record for the message's topic and returns that record's state.
 //
-// A plain record that is done and has no marker record means that the key is done for all topics. claimRecords checks that case twice
+// A plain record that is done and has no marker record means that the key is done for all topics. leaseDedupRecords checks that case twice
 // before it returns Done, because the plain record and the marker may both expire between the two queries.
-func (c *claim) claimRecords(ctx context.Context) (State, error) {
+func (c *claim) leaseDedupRecords(ctx context.Context) (State, error) {
 	for range 2 {
-		state, err := c.claimRecord(ctx, c.names.Plain)
+		state, err := c.leaseDedupRecord(ctx, c.names.Plain)
 		if err != nil || state == Taken || c.names.Scoped == "" {
 			return state, err
 		}
 		scoped := state == Mine
 		if !scoped {
-			if scoped, err = c.hasTopicMarker(ctx); err != nil {
+			if scoped, err = c.isKeyScopedByTopic(ctx); err != nil {
 				return Taken, err
 			}
 		}
 		if scoped {
-			return c.claimRecord(ctx, c.names.Scoped)
+			return c.leaseDedupRecord(ctx, c.names.Scoped)
 		}
 	}
 	return Done, nil
 }
 
-// claimRecord asks the store for a lease on one deduplication record, and keeps the list of leased records, c.granted, up to date.
-func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
+// leaseDedupRecord asks the store for a lease on one deduplication record, and keeps the list of leased records, c.granted, up to date.
+func (c *claim) leaseDedupRecord(ctx context.Context, record string) (State, error) {
 	state, err := c.d.store.Claim(ctx, record, c.holder, c.d.o.lease)
 	if err != nil {
 		return Taken, err
@@ -72,9 +72,9 @@ func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
 	return state, nil
 }
 
-// hasTopicMarker reports whether the store has the marker record, which says that this key is deduplicated separately for each topic. A
-// Store has no read method, so hasTopicMarker claims the marker record and releases it again.
-func (c *claim) hasTopicMarker(ctx context.Context) (bool, error) {
+// isKeyScopedByTopic reports whether the store has the marker record, which says that this key is deduplicated separately for each topic. A
+// Store has no read method, so isKeyScopedByTopic claims the marker record and releases it again.
+func (c *claim) isKeyScopedByTopic(ctx context.Context) (bool, error) {
 	state, err := c.d.store.Claim(ctx, c.names.Marker, c.holder, c.d.o.lease)
 	if err == nil && state == Mine {
 		err = c.d.store.Release(ctx, c.names.Marker, c.holder)

@@ -59,23 +59,23 @@ const formatVersion = 1
 
 // storedHeader is the stored form of a message without its body. The JSON names are short, because every stored message repeats them.
 type storedHeader struct {
-	ID         string            `json:"id"`
-	Topic      string            `json:"topic"`
-	Tag        string            `json:"tag,omitempty"`
-	Keys       []string          `json:"keys,omitempty"`
-	OrderKey   string            `json:"order,omitempty"`
-	Properties map[string]string `json:"props,omitempty"`
-	DeliverAt  int64             `json:"at,omitempty"` // ms since 1970
-	DelayLevel int               `json:"level,omitempty"`
-	Flag       int32             `json:"flag,omitempty"`
-	Raw        *rawStrings       `json:"raw,omitempty"`
+	ID         string             `json:"id"`
+	Topic      string             `json:"topic"`
+	Tag        string             `json:"tag,omitempty"`
+	Keys       []string           `json:"keys,omitempty"`
+	OrderKey   string             `json:"order,omitempty"`
+	Properties map[string]string  `json:"props,omitempty"`
+	DeliverAt  int64              `json:"at,omitempty"` // ms since 1970
+	DelayLevel int                `json:"level,omitempty"`
+	Flag       int32              `json:"flag,omitempty"`
+	Raw        *binarySafeStrings `json:"raw,omitempty"`
 }
 
 // Encode returns the stored form of a message that has passed [Prepare].
 func Encode(m *client.Message) ([]byte, error) {
 	h := storedHeader{
 		ID: m.ID, Topic: m.Topic, Tag: m.Tag, Keys: m.Keys, OrderKey: m.OrderKey, Properties: m.Properties, DelayLevel: m.DelayLevel, Flag: m.Flag,
-		Raw: rawStringsOf(m),
+		Raw: binarySafeStringsOf(m),
 	}
 	if !m.DeliverAt.IsZero() {
 		h.DeliverAt = m.DeliverAt.UnixMilli()

@@ -6,17 +6,18 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// rawStrings is a second copy of a message's strings, as bytes. It is added to the stored JSON header only if a string is not valid UTF-8,
-// because JSON replaces invalid bytes and could make different IDs equal. Earlier releases ignore the copy and read the rest of the header.
-type rawStrings struct {
+// binarySafeStrings is a second copy of a message's strings, as bytes. It is added to the stored JSON header only if a string is not valid
+// UTF-8, because JSON replaces invalid bytes and could make different IDs equal. Earlier releases ignore the copy and read the rest of the
+// header.
+type binarySafeStrings struct {
 	ID         []byte      `json:"id"`
 	OrderKey   []byte      `json:"order,omitempty"`
 	Keys       [][]byte    `json:"keys,omitempty"`
 	Properties [][2][]byte `json:"props,omitempty"`
 }
 
-// rawStringsOf returns the strings of m as bytes, or nil if they are all valid UTF-8.
-func rawStringsOf(m *client.Message) *rawStrings {
+// binarySafeStringsOf returns the strings of m as bytes, or nil if they are all valid UTF-8.
+func binarySafeStringsOf(m *client.Message) *binarySafeStrings {
 	valid := utf8.ValidString(m.ID) && utf8.ValidString(m.OrderKey)
 	for _, key := range m.Keys {
 		valid = valid && utf8.ValidString(key)
@@ -27,7 +28,7 @@ func rawStringsOf(m *client.Message) *rawStrings {
 	if valid {
 		return nil
 	}
-	r := &rawStrings{ID: []byte(m.ID), OrderKey: []byte(m.OrderKey)}
+	r := &binarySafeStrings{ID: []byte(m.ID), OrderKey: []byte(m.OrderKey)}
 	for _, key := range m.Keys {
 		r.Keys = append(r.Keys, []byte(key))
 	}
@@ -37,7 +38,7 @@ func rawStringsOf(m *client.Message) *rawStrings {
 	return r
 }
 
-func (r *rawStrings) restore(m *client.Message) {
+func (r *binarySafeStrings) restore(m *client.Message) {
 	m.ID, m.OrderKey, m.Keys, m.Properties = string(r.ID), string(r.OrderKey), nil, nil
 	for _, key := range r.Keys {
 		m.Keys = append(m.Keys, string(key))

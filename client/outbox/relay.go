@@ -20,9 +20,9 @@ func (b *Outbox) relayPause(failures int) time.Duration {
 	return min(minBackoff<<min(failures, 16), b.o.maxBackoff/10)
 }
 
-// laneBackoff returns how long an ordering group (see [Lane]) waits after the send of its first message has failed. attempts is the number
-// of that message's earlier failures. failures is the number of consecutive failed iterations of Run's send loop.
-func (b *Outbox) laneBackoff(attempts, failures int) time.Duration {
+// orderingGroupBackoff returns how long an ordering group (see [Lane]) waits after the send of its first message has failed. attempts is
+// the number of that message's earlier failures. failures is the number of consecutive failed iterations of Run's send loop.
+func (b *Outbox) orderingGroupBackoff(attempts, failures int) time.Duration {
 	return min(max(minBackoff<<min(attempts, 16), 4*b.relayPause(failures)), b.o.maxBackoff)
 }
 
@@ -33,11 +33,11 @@ type relay struct {
 	sending  sync.WaitGroup // counts the batches that still have sends in flight
 
 	mu   sync.Mutex
-	late []lateOutcome // results of sends that finished after their batch had stopped waiting; not yet written to the store
+	late []lateSendOutcome // results of sends that finished after their batch had stopped waiting; not yet written to the store
 }
 
-// lateOutcome is the result of a send whose response arrived after its batch had stopped waiting for responses.
-type lateOutcome struct {
+// lateSendOutcome is the result of a send whose response arrived after its batch had stopped waiting for responses.
+type lateSendOutcome struct {
 	Outcome
 	topic string
 }
@@ -89,7 +89,7 @@ func (r *relay) sendOldestBatch(ctx context.Context) (idle time.Duration, err er
 	if err != nil || p.taken > 0 {
 		return 0, err
 	}
-	r.topics.resetAfterSweep(time.Now())
+	r.topics.resetAfterRetryScan(time.Now())
 	return r.o.pollInterval, nil
 }
 

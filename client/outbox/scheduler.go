@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// frontCursorLag is how many sequence numbers the scheduler's cursor for new messages (the front cursor) stays behind the newest
+	// newMessageCursorLag is how many sequence numbers the scheduler's cursor for new messages (the front cursor) stays behind the newest
 	// message. Messages in that range may still appear, because their transactions may not have committed yet.
-	frontCursorLag = 1000
-	// maxSweepSearchTime is how long a sweep (a scan of older messages for retries) may search before new messages are sent again.
-	maxSweepSearchTime = 100 * time.Millisecond
-	// sweepPauseFactor limits the load of sweeps, the scans of older messages for retries. The pause after a sweep is this factor times the
-	// time that the sweep spent without sending anything, but at least a second and at most the maximum backoff.
-	sweepPauseFactor = 9
+	newMessageCursorLag = 1000
+	// retryScanTimeSlice is how long a sweep (a scan of older messages for retries) may search before new messages are sent again.
+	retryScanTimeSlice = 100 * time.Millisecond
+	// retryScanPauseFactor limits the load of sweeps, the scans of older messages for retries. The pause after a sweep is this factor times
+	// the time that the sweep spent without sending anything, but at least a second and at most the maximum backoff.
+	retryScanPauseFactor = 9
 )
 
 // scheduler chooses the messages of each batch so that a backlog of failing messages does not delay new messages. Like the Java library, it
@@ -28,16 +28,16 @@ type scheduler struct {
 	*relay
 	store Scanner
 
-	oldest      int64     // the store's lowest sequence number when frontCursor was last updated
-	frontCursor int64     // new messages are read after this sequence number; 0 means from the start of the store
-	advanceDue  time.Time // when frontCursor is next updated, which queries the store
+	oldest           int64     // the store's lowest sequence number when newMessageCursor was last updated
+	newMessageCursor int64     // new messages are read after this sequence number; 0 means from the start of the store
+	advanceDue       time.Time // when newMessageCursor is next updated, which queries the store
 
-	// Times of the sweep, the scan of older messages for retries. It may run from sweepDue on. While there are new messages to send, it
-	// also waits until sweepAllowedAt. sweepBegan is when the current sweep started.
-	sweepDue, sweepAllowedAt, sweepBegan time.Time
+	// Times of the sweep, the scan of older messages for retries. It may run from scanDue on. While there are new messages to send, it
+	// also waits until scanAllowedAt. scanBegan is when the current sweep started.
+	scanDue, scanAllowedAt, scanBegan time.Time
 
-	sweepEnd      int64         // sequence number at which the current scan for retries (sweep) ends; 0 between sweeps
-	sweepCursor   int64         // the scan for retries continues after this sequence number
+	scanEnd       int64         // sequence number at which the current scan for retries (sweep) ends; 0 between sweeps
+	scanCursor    int64         // the scan for retries continues after this sequence number
 	windowEnd     int64         // last sequence number that the sweep's latest call of Scanner.Search covered
 	draining      bool          // the sweep's last batch made progress, so the next batch is read up to windowEnd without a new search
 	fruitlessTime time.Duration // time that the current scan for retries has spent without sending anything
@@ -49,23 +49,23 @@ func (s *scheduler) sendNextBatches(ctx context.Context) (idle time.Duration, er
 	if err := s.storeLateOutcomes(ctx); err != nil {
 		return 0, err
 	}
-	if err := s.advanceFrontCursor(ctx); err != nil {
+	if err := s.advanceNewMessageCursor(ctx); err != nil {
 		return 0, err
 	}
-	f := s.topics.frontCursorFilter()
-	f.After = s.frontCursor
+	f := s.topics.newMessageFilter()
+	f.After = s.newMessageCursor
 	p, err := s.sendFiltered(ctx, f, s.o.batch)
 	if p.taken == 0 {
 		idle = s.o.pollInterval
 	}
-	if err != nil || s.frontCursor == 0 && s.sweepEnd == 0 && s.topics.isEmpty() {
+	if err != nil || s.newMessageCursor == 0 && s.scanEnd == 0 && s.topics.isEmpty() {
 		return idle, err
 	}
-	if start := time.Now(); !start.Before(s.sweepDue) && (p.taken == 0 || !start.Before(s.sweepAllowedAt)) {
-		err = s.continueSweep(ctx, start)
-		s.sweepAllowedAt = time.Now().Add(time.Since(start))
+	if start := time.Now(); !start.Before(s.scanDue) && (p.taken == 0 || !start.Before(s.scanAllowedAt)) {
+		err = s.continueRetryScan(ctx, start)
+		s.scanAllowedAt = time.Now().Add(time.Since(start))
 	}
-	return min(idle, time.Until(s.sweepDue)), err
+	return min(idle, time.Until(s.scanDue)), err
 }
 
 func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (batchResult, error) {
@@ -76,9 +76,9 @@ func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (batchRes
 	return p, err
 }
 
-// advanceFrontCursor moves the cursor for new messages forward, to just before the first message that awaits its first send attempt. It
-// does so once a second, and after each batch that left messages unsent.
-func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
+// advanceNewMessageCursor moves the cursor for new messages forward, to just before the first message that awaits its first send attempt.
+// It does so once a second, and after each batch that left messages unsent.
+func (s *scheduler) advanceNewMessageCursor(ctx context.Context) error {
 	if time.Now().Before(s.advanceDue) {
 		return nil
 	}
@@ -89,13 +89,13 @@ func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 	if newest == 0 {
 		s.topics.reset()
 	}
-	limit := max(newest-frontCursorLag, 0)
+	limit := max(newest-newMessageCursorLag, 0)
 	// If the oldest messages are being sent and no topic is failing, there is no backlog to skip, and the cursor stays at the start.
-	if oldest > s.oldest && s.frontCursor == 0 && s.topics.isEmpty() {
+	if oldest > s.oldest && s.newMessageCursor == 0 && s.topics.isEmpty() {
 		limit = 0
 	}
-	f := s.topics.frontCursorFilter()
-	f.UntriedOnly, f.After, f.UpTo = true, max(s.frontCursor, oldest-1), limit
+	f := s.topics.newMessageFilter()
+	f.UntriedOnly, f.After, f.UpTo = true, max(s.newMessageCursor, oldest-1), limit
 	for f.After < limit {
 		w, err := s.store.Search(ctx, f)
 		if err != nil {
@@ -109,44 +109,44 @@ func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 	if limit < oldest {
 		limit = 0
 	}
-	s.oldest, s.frontCursor, s.advanceDue = oldest, limit, time.Now().Add(time.Second)
+	s.oldest, s.newMessageCursor, s.advanceDue = oldest, limit, time.Now().Add(time.Second)
 	return nil
 }
 
-// continueSweep starts or continues a sweep, the scan of older messages for retries. It returns when it has sent one batch, has searched
-// for maxSweepSearchTime, or has finished the sweep.
-func (s *scheduler) continueSweep(ctx context.Context, start time.Time) (err error) {
-	if s.sweepEnd == 0 {
-		end := s.frontCursor
-		if f := s.topics.frontCursorFilter(); len(f.Skip)+len(f.SkipRetries) > 0 {
+// continueRetryScan starts or continues a sweep, the scan of older messages for retries. It returns when it has sent one batch, has
+// searched for retryScanTimeSlice, or has finished the sweep.
+func (s *scheduler) continueRetryScan(ctx context.Context, start time.Time) (err error) {
+	if s.scanEnd == 0 {
+		end := s.newMessageCursor
+		if f := s.topics.newMessageFilter(); len(f.Skip)+len(f.SkipRetries) > 0 {
 			if _, end, err = s.store.Bounds(ctx); err != nil {
 				return err
 			}
 		}
-		s.sweepEnd, s.sweepBegan, s.sweepCursor, s.fruitlessTime = end, start, 0, 0
+		s.scanEnd, s.scanBegan, s.scanCursor, s.fruitlessTime = end, start, 0, 0
 	}
-	for searching := true; searching && s.sweepCursor < s.sweepEnd; searching = searching && time.Since(start) < maxSweepSearchTime {
-		if searching, err = s.sweepWindow(ctx); err != nil {
+	for searching := true; searching && s.scanCursor < s.scanEnd; searching = searching && time.Since(start) < retryScanTimeSlice {
+		if searching, err = s.scanNextRange(ctx); err != nil {
 			return err
 		}
 	}
 	if !s.draining {
 		s.fruitlessTime += time.Since(start)
 	}
-	if s.sweepCursor >= s.sweepEnd {
-		s.sweepEnd = 0
-		if !s.topics.resetAfterSweep(s.sweepBegan) {
-			s.sweepDue = time.Now().Add(min(max(sweepPauseFactor*s.fruitlessTime, time.Second), s.o.maxBackoff))
+	if s.scanCursor >= s.scanEnd {
+		s.scanEnd = 0
+		if !s.topics.resetAfterRetryScan(s.scanBegan) {
+			s.scanDue = time.Now().Add(min(max(retryScanPauseFactor*s.fruitlessTime, time.Second), s.o.maxBackoff))
 		}
 	}
 	return nil
 }
 
-// sweepWindow sends one batch from the window of a few thousand messages that follows the cursor of the scan for retries. If the window has
-// nothing to send, sweepWindow moves the cursor past the window and returns true.
-func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
-	f, n := s.topics.sweepFilter(), s.o.batch
-	f.After, f.UpTo = s.sweepCursor, s.sweepEnd
+// scanNextRange sends one batch from the window of a few thousand messages that follows the cursor of the scan for retries. If the window
+// has nothing to send, scanNextRange moves the cursor past the window and returns true.
+func (s *scheduler) scanNextRange(ctx context.Context) (moved bool, err error) {
+	f, n := s.topics.retryScanFilter(), s.o.batch
+	f.After, f.UpTo = s.scanCursor, s.scanEnd
 	if !s.draining {
 		w, err := s.store.Search(ctx, f)
 		if err != nil {
@@ -154,7 +154,7 @@ func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
 		}
 		s.windowEnd = w.End
 		if w.First == 0 {
-			s.sweepCursor = w.End
+			s.scanCursor = w.End
 			return true, nil
 		}
 		if s.topics.isDown(w.Topic) {
@@ -164,7 +164,7 @@ func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
 	f.UpTo = s.windowEnd
 	p, err := s.sendFiltered(ctx, f, n)
 	if p.taken == 0 && !s.draining { // Search found messages, but another process has leased them, so try again later
-		s.sweepDue = time.Now().Add(maxSweepSearchTime)
+		s.scanDue = time.Now().Add(retryScanTimeSlice)
 	}
 	s.draining = p.done > 0
 	return false, err

@@ -68,7 +68,7 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 		for range min(len(t.ready), b.r.o.parallel) {
 			running.Go(func() {
 				for ctx.Err() == nil && sendCtx.Err() == nil && time.Since(began) < limit/2 {
-					lane := b.takeReadyLane(t)
+					lane := b.takeReadyOrderingGroup(t)
 					if lane == nil {
 						return
 					}
@@ -89,9 +89,9 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 	b.stopWaiting()
 }
 
-// takeReadyLane removes from t the unsent messages of one ordering group (lane), and marks the first of them as in flight. It returns nil
-// if no group is ready to send, or if the batch has stopped waiting for responses.
-func (b *batch) takeReadyLane(t *topicBatch) (lane []Entry) {
+// takeReadyOrderingGroup removes from t the unsent messages of one ordering group (lane), and marks the first of them as in flight. It
+// returns nil if no group is ready to send, or if the batch has stopped waiting for responses.
+func (b *batch) takeReadyOrderingGroup(t *topicBatch) (lane []Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.ended && len(t.ready) > 0 {
@@ -109,7 +109,7 @@ func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage boo
 	if b.ended {
 		b.r.mu.Lock()
 		defer b.r.mu.Unlock()
-		b.r.late = append(b.r.late, lateOutcome{o, lane[0].Message.Topic})
+		b.r.late = append(b.r.late, lateSendOutcome{o, lane[0].Message.Topic})
 		b.r.Wake()
 		return
 	}
@@ -157,7 +157,7 @@ func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outco
 		return Outcome{Seq: e.Seq, Sent: true}, false
 	}
 	b.failedAttempts.Add(1)
-	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanentError(err), Wait: b.laneBackoff(e.Attempts, failures)}
+	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanentError(err), Wait: b.orderingGroupBackoff(e.Attempts, failures)}
 	if o.Refused {
 		b.o.log.Error("a message in the outbox was refused permanently, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {

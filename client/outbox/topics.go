@@ -9,21 +9,21 @@ const (
 	// failuresUntilTopicDown is the number of consecutive failed first attempts after which a topic counts as down. Failed retries do not
 	// count, because the messages of a few order keys may fail again and again on a healthy topic.
 	failuresUntilTopicDown = 32
-	// maxFailedRetriesPerSweep is the number of consecutive failed retries after which a topic gets no more retries in the current sweep. A
+	// maxFailedRetriesPerScan is the number of consecutive failed retries after which a topic gets no more retries in the current sweep. A
 	// sweep is one scan of the older messages in the store.
-	maxFailedRetriesPerSweep = 500
+	maxFailedRetriesPerScan = 500
 	// maxUnansweredSendsPerTopic is the number of sends without a response at which the outbox stops sending to their topic.
 	maxUnansweredSendsPerTopic = 500
-	// minSentInFastBatch decides whether a batch is slow for a topic. It is slow if it reached its time limit after sending fewer than this
-	// many of the topic's messages.
-	minSentInFastBatch = 100
-	// slowBatchesUntilSkipped is the number of consecutive slow batches after which a topic is left out of the batches of new messages.
-	// Only the periodic scan for retries then sends the topic's messages.
-	slowBatchesUntilSkipped = 3
-	// maxSlowBatchesPerSweep is the number of slow batches after which a topic is skipped for the rest of a scan for retries (a sweep).
-	maxSlowBatchesPerSweep = 10
-	// minBacklogMessages is how many messages of one topic a batch must contain for the topic to count as having a backlog.
-	minBacklogMessages = 200
+	// slowBatchSentThreshold decides whether a batch is slow for a topic. It is slow if it reached its time limit after sending fewer than
+	// this many of the topic's messages.
+	slowBatchSentThreshold = 100
+	// slowBatchesUntilTopicSkipped is the number of consecutive slow batches after which a topic is left out of the batches of new
+	// messages. Only the periodic scan for retries then sends the topic's messages.
+	slowBatchesUntilTopicSkipped = 3
+	// maxSlowBatchesPerScan is the number of slow batches after which a topic is skipped for the rest of a scan for retries (a sweep).
+	maxSlowBatchesPerScan = 10
+	// topicBacklogThreshold is how many messages of one topic a batch must contain for the topic to count as having a backlog.
+	topicBacklogThreshold = 200
 	// maxTrackedTopics limits how many failing or slow topics are tracked, because each adds up to four arguments to an SQL statement.
 	maxTrackedTopics = 5000
 )
@@ -51,7 +51,7 @@ type topicHealth struct {
 	// The following fields describe the current scan for retries (sweep), and are reset when the sweep ends.
 	confirmedDown bool // a first send attempt failed while the topic was down, so the rest of the sweep skips the topic
 	failedRetries int  // consecutive failed retries; one failure reaches the limit if the topic is down or the batch timed out
-	slowInSweep   int  // batches of the current sweep that ran out of time after sending few of this topic's messages
+	slowInScan    int  // batches of the current sweep that ran out of time after sending few of this topic's messages
 }
 
 // sendCounts counts the results of one topic's messages in a batch. If the batch runs out of time, each unanswered send counts as failed,
@@ -97,18 +97,18 @@ func (s *topicHealth) recordBatch(t sendCounts) {
 	case t.sentRetries > 0:
 		s.failedRetries = 0
 	case t.failedRetries > 0 && (s.isDown() || outOfTime):
-		s.failedRetries += maxFailedRetriesPerSweep
+		s.failedRetries += maxFailedRetriesPerScan
 	default:
 		s.failedRetries += t.failedRetries
 	}
-	if s.failedRetries >= maxFailedRetriesPerSweep && s.retryCycleStart.IsZero() {
+	if s.failedRetries >= maxFailedRetriesPerScan && s.retryCycleStart.IsZero() {
 		s.retryCycleStart = time.Now()
 	}
 	switch {
-	case outOfTime && t.sent < minSentInFastBatch && t.sent+t.failedFirstTries > 0:
+	case outOfTime && t.sent < slowBatchSentThreshold && t.sent+t.failedFirstTries > 0:
 		s.slowBatches++
-		s.slowInSweep++
-	case t.failedFirstTries >= failuresUntilTopicDown && t.sent+t.failedFirstTries >= minBacklogMessages:
+		s.slowInScan++
+	case t.failedFirstTries >= failuresUntilTopicDown && t.sent+t.failedFirstTries >= topicBacklogThreshold:
 		s.slowBatches++ // many of the topic's messages in a large batch failed, which is treated like a slow batch
 	case t.sent > 0:
 		s.slowBatches = 0
@@ -156,13 +156,13 @@ func (t *topicHealthTracker) reset() {
 	clear(t.states)
 }
 
-// frontCursorFilter returns the filter for reading new messages. It skips failing and slow topics, whose messages are sent by the periodic
+// newMessageFilter returns the filter for reading new messages. It skips failing and slow topics, whose messages are sent by the periodic
 // scan for retries instead.
-func (t *topicHealthTracker) frontCursorFilter() (f Filter) {
+func (t *topicHealthTracker) newMessageFilter() (f Filter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
-		if s.isDown() || s.slowBatches >= slowBatchesUntilSkipped || s.pending >= maxUnansweredSendsPerTopic {
+		if s.isDown() || s.slowBatches >= slowBatchesUntilTopicSkipped || s.pending >= maxUnansweredSendsPerTopic {
 			f.Skip = append(f.Skip, topic)
 		} else if !s.retryCycleStart.IsZero() {
 			f.SkipRetries = append(f.SkipRetries, topic)
@@ -171,17 +171,17 @@ func (t *topicHealthTracker) frontCursorFilter() (f Filter) {
 	return f
 }
 
-// sweepFilter returns the filter for the current scan for retries (sweep). It skips the topics that have reached a limit on failed, slow or
-// unanswered sends.
-func (t *topicHealthTracker) sweepFilter() Filter {
+// retryScanFilter returns the filter for the current scan for retries (sweep). It skips the topics that have reached a limit on failed,
+// slow or unanswered sends.
+func (t *topicHealthTracker) retryScanFilter() Filter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := Filter{Overdue: map[string]time.Duration{}}
 	for topic, s := range t.states {
 		switch {
-		case s.confirmedDown || s.slowInSweep >= maxSlowBatchesPerSweep || s.pending >= maxUnansweredSendsPerTopic:
+		case s.confirmedDown || s.slowInScan >= maxSlowBatchesPerScan || s.pending >= maxUnansweredSendsPerTopic:
 			f.Skip = append(f.Skip, topic)
-		case s.failedRetries >= maxFailedRetriesPerSweep:
+		case s.failedRetries >= maxFailedRetriesPerScan:
 			f.SkipRetries = append(f.SkipRetries, topic)
 		case !s.retryCycleStart.IsZero():
 			f.Overdue[topic] = time.Since(s.retryCycleStart)
@@ -190,21 +190,21 @@ func (t *topicHealthTracker) sweepFilter() Filter {
 	return f
 }
 
-// resetAfterSweep is called when a scan for retries (a sweep) ends; began is the start of that sweep. It resets each topic's per-sweep
+// resetAfterRetryScan is called when a scan for retries (a sweep) ends; began is the start of that sweep. It resets each topic's per-sweep
 // counters, and forgets the topics without recent failures. It reports whether the sweep skipped a topic for being slow, in which case the
 // next sweep should start at once.
-func (t *topicHealthTracker) resetAfterSweep(began time.Time) (sweepAgain bool) {
+func (t *topicHealthTracker) resetAfterRetryScan(began time.Time) (sweepAgain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
 		if s.pending == 0 && began.Sub(s.lastFailure) > t.forgetAfter {
 			delete(t.states, topic)
 		}
-		sweepAgain = sweepAgain || s.slowInSweep >= maxSlowBatchesPerSweep
-		if s.failedRetries < maxFailedRetriesPerSweep {
+		sweepAgain = sweepAgain || s.slowInScan >= maxSlowBatchesPerScan
+		if s.failedRetries < maxFailedRetriesPerScan {
 			s.retryCycleStart = time.Time{}
 		}
-		s.confirmedDown, s.failedRetries, s.slowInSweep = false, 0, 0
+		s.confirmedDown, s.failedRetries, s.slowInScan = false, 0, 0
 	}
 	return sweepAgain
 }

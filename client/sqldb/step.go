@@ -11,7 +11,7 @@ import (
 
 var (
 	createTablePattern           = regexp.MustCompile(`(?is)^\s*CREATE\s+TABLE\s+([^\s(]+)\s*\((.*)\)`)
-	createOrAddOneObjectPattern  = regexp.MustCompile(`(?i)^\s*(CREATE|ALTER\s+TABLE\s+\S+\s+ADD)\s[^,]*$`)
+	singleObjectDDLPattern       = regexp.MustCompile(`(?i)^\s*(CREATE|ALTER\s+TABLE\s+\S+\s+ADD)\s[^,]*$`)
 	insertPattern                = regexp.MustCompile(`(?i)^\s*INSERT\s`)
 	constraintKeywordPattern     = regexp.MustCompile(`(?i)^(PRIMARY|UNIQUE|FOREIGN|CHECK|CONSTRAINT|KEY|INDEX|FULLTEXT|SPATIAL|EXCLUDE)$`)
 	quotedOrParenthesizedPattern = regexp.MustCompile(`'[^']*'|\([^()']*\)`)
@@ -35,7 +35,7 @@ func (m *migration) applyStep(ctx context.Context, c *sql.Conn, statement string
 		}
 		return nil
 	}
-	if createOrAddOneObjectPattern.MatchString(stripQuotedAndParenthesized(statement)) {
+	if singleObjectDDLPattern.MatchString(stripQuotedAndParenthesized(statement)) {
 		return nil
 	}
 	return err

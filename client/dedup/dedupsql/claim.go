@@ -11,9 +11,9 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 )
 
-// holderColumnPrefix returns "HASH@" for the ID of a lease's owner. A leased row has this prefix in its holder column, followed by the
+// leaseOwnerPrefix returns "HASH@" for the ID of a lease's owner. A leased row has this prefix in its holder column, followed by the
 // lease duration in ms. The ID is hashed because the column is short and may ignore case. Earlier releases wrote only the unhashed ID.
-func holderColumnPrefix(holder string) string {
+func leaseOwnerPrefix(holder string) string {
 	sum := sha256.Sum256([]byte(holder))
 	return hex.EncodeToString(sum[:16]) + "@"
 }
@@ -33,7 +33,7 @@ func (s *Store) readRow(ctx context.Context, key string) (r dedupRow, found bool
 // isLeasedTo reports whether the row is leased to the owner with the ID holder. The row may store the ID hashed or, if an earlier release
 // wrote the row, unhashed.
 func (r dedupRow) isLeasedTo(holder string) bool {
-	return strings.HasPrefix(r.holder, holderColumnPrefix(holder)) || r.holder == holder && holder != holderValueDone
+	return strings.HasPrefix(r.holder, leaseOwnerPrefix(holder)) || r.holder == holder && holder != handledMarker
 }
 
 // compareAndSwap sets the columns holder (the lease's owner) and until (the expiry) of row r, unless the row has changed since it was read.
@@ -68,7 +68,7 @@ func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Durat
 // tryClaim makes one attempt to lease a row for ms milliseconds. decided is false if the attempt must be repeated, for example because the
 // row has changed between two statements.
 func (s *Store) tryClaim(ctx context.Context, key, holder string, ms int64) (state dedup.State, decided bool, err error) {
-	ours := holderColumnPrefix(holder) + strconv.FormatInt(ms, 10)
+	ours := leaseOwnerPrefix(holder) + strconv.FormatInt(ms, 10)
 	n, err := s.exec(ctx, s.db, "{insert new} {t} (work, holder, until) VALUES (?, ?, {now} + ?) {or leave}", key, ours, ms)
 	if err != nil || n > 0 {
 		return dedup.Mine, true, err
@@ -78,20 +78,20 @@ func (s *Store) tryClaim(ctx context.Context, key, holder string, ms int64) (sta
 	case err != nil || !found:
 		return dedup.Taken, false, err
 	case r.key != key:
-		return dedup.Taken, false, s.moveToHashedKey(ctx, s.db, r.key)
+		return dedup.Taken, false, s.replaceRowKeyWithHash(ctx, s.db, r.key)
 	case r.until <= r.now || r.isLeasedTo(holder):
 		decided, err = s.compareAndSwap(ctx, r, ours, r.now+ms)
 		return dedup.Mine, decided, err
-	case r.holder == holderValueDone:
+	case r.holder == handledMarker:
 		return dedup.Done, true, nil
 	}
-	return dedup.Taken, true, s.restartOverlongLease(ctx, r)
+	return dedup.Taken, true, s.shortenLeaseAfterClockRewind(ctx, r)
 }
 
-// restartOverlongLease handles a database clock that was set back. If a lease has more time left than its full duration, the lease is
-// shortened to end one duration from now. Otherwise the lease of a dead process would block the message until the clock catches up, and the
-// message could use up its delivery attempts meanwhile.
-func (s *Store) restartOverlongLease(ctx context.Context, r dedupRow) (err error) {
+// shortenLeaseAfterClockRewind handles a database clock that was set back. If a lease has more time left than its full duration, the lease
+// is shortened to end one duration from now. Otherwise the lease of a dead process would block the message until the clock catches up, and
+// the message could use up its delivery attempts meanwhile.
+func (s *Store) shortenLeaseAfterClockRewind(ctx context.Context, r dedupRow) (err error) {
 	_, length, _ := strings.Cut(r.holder, "@")
 	if ms, _ := strconv.ParseInt(length, 10, 64); ms > 0 && r.until > r.now+ms { // ms is 0 if the row stores no lease duration
 		_, err = s.exec(ctx, s.db, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND holder = ? AND until = ?", ms, r.key, r.holder, r.until)

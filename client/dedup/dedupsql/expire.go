@@ -30,16 +30,16 @@ func (s *Store) DeleteExpired(ctx context.Context) error {
 	}
 }
 
-// claimCleanupIfDue reports whether the caller should delete expired rows now. next is the time of the next cleanup, in ns since the store
+// tryStartCleanup reports whether the caller should delete expired rows now. next is the time of the next cleanup, in ns since the store
 // was created. If that time has come, exactly one caller gets true, and next moves to cleanupInterval from now.
-func (s *Store) claimCleanupIfDue(next *atomic.Int64) bool {
+func (s *Store) tryStartCleanup(next *atomic.Int64) bool {
 	at, now := next.Load(), time.Since(s.created)
 	return int64(now) >= at && next.CompareAndSwap(at, int64(now+cleanupInterval))
 }
 
 // deleteExpiredIfDue deletes one batch of expired rows, if a deletion is due.
 func (s *Store) deleteExpiredIfDue(ctx context.Context, on sqldb.Runner) error {
-	if !s.claimCleanupIfDue(&s.nextCleanup) {
+	if !s.tryStartCleanup(&s.nextCleanup) {
 		return nil
 	}
 	more, err := s.deleteExpiredBatch(ctx, on)
@@ -56,7 +56,7 @@ func (s *Store) deleteExpiredDuringTx(ctx context.Context, tx *sql.Tx) error {
 	if s.d == sqldb.SQLite {
 		return s.deleteExpiredIfDue(ctx, tx)
 	}
-	if s.claimCleanupIfDue(&s.nextBackgroundCleanup) && s.cleaning.CompareAndSwap(false, true) {
+	if s.tryStartCleanup(&s.nextBackgroundCleanup) && s.cleaning.CompareAndSwap(false, true) {
 		go func() {
 			defer s.cleaning.Store(false)
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), backgroundCleanupTimeout)

@@ -28,17 +28,17 @@ func (s *Store) rowKey(ctx context.Context, on sqldb.Runner, work string) (strin
 	found := ""
 	err := s.d.Query(ctx, on, func(scan func(...any) error) error { return scan(&found) }, "SELECT work FROM "+s.table+" WHERE work = ?", work)
 	if err == nil && found == work {
-		err = s.moveToHashedKey(ctx, on, found)
+		err = s.replaceRowKeyWithHash(ctx, on, found)
 	}
 	return hashedKey(work), err
 }
 
-// moveToHashedKey replaces the primary key of a MySQL row with the hash of that key. It repairs rows of earlier releases whose key ends in
-// spaces: MySQL ignores trailing spaces, so "a " would collide with "a".
+// replaceRowKeyWithHash replaces the primary key of a MySQL row with the hash of that key. It repairs rows of earlier releases whose key
+// ends in spaces: MySQL ignores trailing spaces, so "a " would collide with "a".
 //
 // found is the row's key as a query has returned it. If found has no trailing space, the key was mismatched because the connection's
-// character set replaced characters in it, and moveToHashedKey returns an error.
-func (s *Store) moveToHashedKey(ctx context.Context, on sqldb.Runner, found string) error {
+// character set replaced characters in it, and replaceRowKeyWithHash returns an error.
+func (s *Store) replaceRowKeyWithHash(ctx context.Context, on sqldb.Runner, found string) error {
 	if !strings.HasSuffix(found, " ") {
 		return fmt.Errorf("table %s does not keep the key as it is: connect with charset=utf8mb4", s.table)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// holderValueDone marks the row of a handled message. It is stored in the holder column, which otherwise names the owner of a lease.
-const holderValueDone = "done"
+// handledMarker marks the row of a handled message. It is stored in the holder column, which otherwise names the owner of a lease.
+const handledMarker = "done"
 
 // upsertStatement inserts or updates a row in PostgreSQL and SQLite. It is a single statement, so that no other process can lease the row
 // between the insert and the update.
@@ -77,7 +77,7 @@ func (s *Store) markRecordsDone(ctx context.Context, tx *sql.Tx, names records.N
 	if first {
 		err = s.markRowDone(ctx, tx, marker)
 	} else {
-		alreadyDone, err = s.doneForAllTopics(ctx, tx, plain, marker)
+		alreadyDone, err = s.isKeyHandledInAllTopics(ctx, tx, plain, marker)
 	}
 	if err != nil || alreadyDone {
 		return false, err
@@ -89,17 +89,17 @@ func (s *Store) markRecordsDone(ctx context.Context, tx *sql.Tx, names records.N
 	return s.markRowDoneIfNew(ctx, tx, scoped)
 }
 
-// doneForAllTopics reports whether a key counts as handled in every topic. plain is the primary key of the key's topic-independent row,
-// which is already done. marker is the primary key of a row that, if present, says that the key is deduplicated per topic instead.
+// isKeyHandledInAllTopics reports whether a key counts as handled in every topic. plain is the primary key of the key's topic-independent
+// row, which is already done. marker is the primary key of a row that, if present, says that the key is deduplicated per topic instead.
 //
 // The result is true if the marker row is missing and the plain row has not expired. If the plain row has expired, its marker may have
 // expired too, so both rows are written again and the result is false.
-func (s *Store) doneForAllTopics(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
+func (s *Store) isKeyHandledInAllTopics(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
 	query, marked := "SELECT 1 FROM "+s.table+" WHERE work = ? AND holder = ? AND until > {now}", false
 	if s.d == sqldb.MySQL {
 		query += " FOR UPDATE" // a locking read also sees rows committed after the transaction's snapshot
 	}
-	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, holderValueDone); err != nil || marked {
+	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, handledMarker); err != nil || marked {
 		return false, err
 	}
 	n, err := s.exec(ctx, tx, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND until <= {now}", s.keep.Milliseconds(), plain)
@@ -113,7 +113,7 @@ func (s *Store) doneForAllTopics(ctx context.Context, tx *sql.Tx, plain, marker 
 func (s *Store) markRowDoneIfNew(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
 	keep := s.keep.Milliseconds()
 	if s.d != sqldb.MySQL {
-		n, err := s.exec(ctx, tx, upsertStatement+" WHERE was.holder <> excluded.holder", key, holderValueDone, keep)
+		n, err := s.exec(ctx, tx, upsertStatement+" WHERE was.holder <> excluded.holder", key, handledMarker, keep)
 		return n > 0, err
 	}
 	// This statement only creates the row if necessary, and locks it. Its count of affected rows is not used, because the count depends on
@@ -121,7 +121,7 @@ func (s *Store) markRowDoneIfNew(ctx context.Context, tx *sql.Tx, key string) (f
 	if _, err := s.exec(ctx, tx, "INSERT INTO {t} (work, holder, until) VALUES (?, '', {now} + ?) ON DUPLICATE KEY UPDATE holder = holder", key, keep); err != nil {
 		return false, err
 	}
-	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", holderValueDone, keep, key, holderValueDone)
+	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", handledMarker, keep, key, handledMarker)
 	if err != nil || n > 0 {
 		return n > 0, err
 	}
@@ -130,7 +130,7 @@ func (s *Store) markRowDoneIfNew(ctx context.Context, tx *sql.Tx, key string) (f
 	if err != nil || found == key {
 		return false, err
 	}
-	if err := s.moveToHashedKey(ctx, tx, found); err != nil {
+	if err := s.replaceRowKeyWithHash(ctx, tx, found); err != nil {
 		return false, err
 	}
 	return s.markRowDoneIfNew(ctx, tx, key)
@@ -150,6 +150,6 @@ func (s *Store) markRowDone(ctx context.Context, on sqldb.Runner, key string) er
 	if s.d == sqldb.MySQL {
 		statement = "INSERT INTO {t} (work, holder, until) VALUES (?, ?, {now} + ?) ON DUPLICATE KEY UPDATE holder = VALUES(holder), until = VALUES(until)"
 	}
-	_, err := s.exec(ctx, on, statement, key, holderValueDone, s.keep.Milliseconds())
+	_, err := s.exec(ctx, on, statement, key, handledMarker, s.keep.Milliseconds())
 	return err
 }

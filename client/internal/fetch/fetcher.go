@@ -37,12 +37,12 @@ type Reader[M any] interface {
 	Parse(into []M, records *packed.Stream) ([]M, error)
 	// Deliver takes a batch that is not empty.
 	Deliver(*Batch[M])
-	// Committed returns the member's committed offset or, if there is none, the offset at which it started the queue.
-	Committed() int64
-	// Owns reports whether the queue may be pulled now. It must not call the queue.
-	Owns() bool
-	// Moved tells that the queue goes on from another offset. It must not call the queue.
-	Moved()
+	// CommittedOffset returns the member's committed offset or, if there is none, the offset at which it started the queue.
+	CommittedOffset() int64
+	// MayConsume reports whether the queue may be pulled now. It must not call the queue.
+	MayConsume() bool
+	// OnOffsetReset tells that the queue goes on from another offset. It must not call the queue.
+	OnOffsetReset()
 }
 
 // SetOwned sets the number of queues that share Total.

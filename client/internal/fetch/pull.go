@@ -32,7 +32,7 @@ const maxPull = 1024
 // Pull starts the next pull, unless one is in flight or the buffer is full.
 func (q *Queue[M]) Pull() {
 	q.mu.Lock()
-	if q.pulling || q.f.Paused() || q.Stopped() || q.full() || !q.reader.Owns() {
+	if q.pulling || q.f.Paused() || q.Stopped() || q.full() || !q.reader.MayConsume() {
 		q.mu.Unlock()
 		return
 	}
@@ -78,7 +78,7 @@ func (p nextPull[M]) part() protocol.QueuePull {
 	n := min(max(p.f.portion()/max(p.size.Load(), 1), 1), maxPull) // servers do not heed MaxMsgBytes
 	part := protocol.QueuePull{QueueID: p.location.Key.QueueId, Offset: p.from, Max: int32(n)}
 	if p.f.Commits {
-		part.Commit = min(p.reader.Committed(), p.State().Position)
+		part.Commit = min(p.reader.CommittedOffset(), p.State().Position)
 	}
 	return part
 }

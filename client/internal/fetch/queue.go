@@ -189,7 +189,7 @@ func (q *Queue[M]) moveSince(epoch int, to int64) bool {
 func (q *Queue[M]) jump(to int64) {
 	q.epoch++
 	q.next, q.batches, q.count, q.bytes, q.pulling, q.trouble = to, nil, 0, 0, false, 0
-	q.reader.Moved()
+	q.reader.OnOffsetReset()
 }
 
 // IsStale reports whether a batch is stale: it was fetched before the last seek or reset.

@@ -7,8 +7,9 @@ import (
 
 // Callbacks is the set of callbacks of one send, one for each message.
 type Callbacks interface {
-	// CallNext calls the next callback, and reports whether there was one. With several messages, several goroutines may call it at once.
-	CallNext() bool
+	// RunNextCallback calls the next callback, and reports whether there was one. With several messages, several goroutines may call it at
+	// once.
+	RunNextCallback() bool
 	// Release is called when all callbacks have returned. It must not use the gate.
 	Release()
 }
@@ -70,7 +71,7 @@ func (q *callbackQueue) call(s *Send) (called int64) {
 		if !q.progress.Load() {
 			q.progress.Store(true)
 		}
-		if !s.Callbacks.CallNext() {
+		if !s.Callbacks.RunNextCallback() {
 			break
 		}
 	}

@@ -24,16 +24,16 @@ type Store struct {
 	maxMessages int
 	maxBytes    int64
 
-	mu               sync.Mutex          // guards the following fields
-	token            string              // ID of the lease on the messages that were last handed out for sending
-	leaseEnd         time.Time           // when the lease with that ID expires; no messages are handed out before then
-	retryAt          map[int64]time.Time // by ordering group (outbox.Lane): when to send again after a failed or unanswered send
-	unsendablePrefix unsendablePrefix
+	mu         sync.Mutex          // guards the following fields
+	token      string              // ID of the lease on the messages that were last handed out for sending
+	leaseEnd   time.Time           // when the lease with that ID expires; no messages are handed out before then
+	retryAt    map[int64]time.Time // by ordering group (outbox.Lane): when to send again after a failed or unanswered send
+	unsendable unsendableRange
 }
 
-// unsendablePrefix is the range of messages at the start of the file of which none can be sent for now. Each of them is permanently
+// unsendableRange is the range of messages at the start of the file of which none can be sent for now. Each of them is permanently
 // rejected, or belongs to an ordering group (outbox.Lane) that waits for a retry. Take skips the range, because it may be long.
-type unsendablePrefix struct {
+type unsendableRange struct {
 	to    int64     // sequence number of the last message in the skipped range
 	until time.Time // when the skipped range must be scanned again
 }
@@ -50,10 +50,10 @@ func Max(messages int, bytes int64) Option {
 
 // The names of the file's bbolt buckets, and the keys of the two counters in the bucket "totals".
 var (
-	messagesBucket = []byte("messages")
-	failuresBucket = []byte("troubles")
-	lanesBucket    = []byte("lanes")
-	totalsBucket   = []byte("totals")
+	messagesBucket       = []byte("messages")
+	failuresBucket       = []byte("troubles")
+	orderingGroupsBucket = []byte("lanes")
+	totalsBucket         = []byte("totals")
 
 	messageCountKey = []byte("messages")
 	byteCountKey    = []byte("bytes")
@@ -69,7 +69,7 @@ func Open(path string, opts ...Option) (*Store, error) {
 		return nil, err
 	}
 	err = s.db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{messagesBucket, failuresBucket, lanesBucket, totalsBucket} {
+		for _, name := range [][]byte{messagesBucket, failuresBucket, orderingGroupsBucket, totalsBucket} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func openExisting(path string, readOnly bool, opts []Option) (*Store, error) {
 		return nil, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{messagesBucket, failuresBucket, lanesBucket, totalsBucket} {
+		for _, name := range [][]byte{messagesBucket, failuresBucket, orderingGroupsBucket, totalsBucket} {
 			if tx.Bucket(name) == nil {
 				return fmt.Errorf("it is another kind of file: there are no %s in it", name)
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// messagesPerSearch is how many messages one Search reads.
-const messagesPerSearch = 5000
+// maxMessagesPerSearch is how many messages one Search reads.
+const maxMessagesPerSearch = 5000
 
 // Bounds returns the lowest and the highest sequence number, or zeros if the store is empty.
 func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
@@ -40,7 +40,7 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messagesBucket).Cursor()
 		k, _ := c.Seek(encodeInt64(f.After + 1))
-		for i := 1; i < messagesPerSearch && k != nil; i++ {
+		for i := 1; i < maxMessagesPerSearch && k != nil; i++ {
 			k, _ = c.Next()
 		}
 		if k != nil {
@@ -81,7 +81,7 @@ func (s *Store) findSendable(tx *bbolt.Tx, f outbox.Filter, n int) (found []outb
 	now, blocked := time.Now(), map[int64]bool{}
 	c := tx.Bucket(messagesBucket).Cursor()
 	for k, v := c.Seek(encodeInt64(f.After + 1)); k != nil && len(found) < n && (f.UpTo == 0 || decodeInt64(k) <= f.UpTo); k, v = c.Next() {
-		lane, topic := laneOf(v), string(topicOf(v))
+		lane, topic := orderingGroupOf(v), string(topicOf(v))
 		if blocked[lane] || slices.Contains(f.Skip, topic) {
 			continue
 		}
@@ -92,7 +92,7 @@ func (s *Store) findSendable(tx *bbolt.Tx, f outbox.Filter, n int) (found []outb
 		if t.Refused {
 			continue
 		}
-		head, err := firstSeqInLane(tx, lane)
+		head, err := firstSeqInOrderingGroup(tx, lane)
 		if err != nil {
 			return nil, err
 		}
@@ -115,11 +115,11 @@ func topicOf(value []byte) []byte {
 	return topic
 }
 
-// firstSeqInLane returns the sequence number of the oldest message of an ordering group (see outbox.Lane), or 0 if there is none.
+// firstSeqInOrderingGroup returns the sequence number of the oldest message of an ordering group (see outbox.Lane), or 0 if there is none.
 // Permanently rejected messages do not count, nor do messages without an OrderKey, which are not in the index of groups.
-func firstSeqInLane(tx *bbolt.Tx, lane int64) (int64, error) {
+func firstSeqInOrderingGroup(tx *bbolt.Tx, lane int64) (int64, error) {
 	prefix := encodeInt64(lane)
-	c := tx.Bucket(lanesBucket).Cursor()
+	c := tx.Bucket(orderingGroupsBucket).Cursor()
 	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
 		if t, err := failureRecordOf(tx, k[len(prefix):]); err != nil || !t.Refused {
 			return decodeInt64(k[len(prefix):]), err

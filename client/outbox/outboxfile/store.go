@@ -55,7 +55,7 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 				return err
 			}
 			if m.OrderKey != "" {
-				if err := tx.Bucket(lanesBucket).Put(append(encodeInt64(outbox.Lane(m)), encodeInt64(int64(n))...), nil); err != nil {
+				if err := tx.Bucket(orderingGroupsBucket).Put(append(encodeInt64(outbox.Lane(m)), encodeInt64(int64(n))...), nil); err != nil {
 					return err
 				}
 			}
@@ -74,7 +74,7 @@ func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err erro
 		return false, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		head, err := firstSeqInLane(tx, lane)
+		head, err := firstSeqInOrderingGroup(tx, lane)
 		waiting = head != 0
 		return err
 	})
@@ -90,26 +90,26 @@ func failureRecordOf(tx *bbolt.Tx, key []byte) (t failureRecord, err error) {
 	return t, err
 }
 
-// valuePrefixBytes is the number of bytes before the encoded message in a stored value: 8 for the time at which the message was added, and
+// valueHeaderBytes is the number of bytes before the encoded message in a stored value: 8 for the time at which the message was added, and
 // 8 for its ordering group (see outbox.Lane).
-const valuePrefixBytes = 16
+const valueHeaderBytes = 16
 
-// laneOf returns the ordering group (see outbox.Lane) of a stored message, or 0 if the stored value is too short.
-func laneOf(value []byte) int64 {
-	if len(value) < valuePrefixBytes {
+// orderingGroupOf returns the ordering group (see outbox.Lane) of a stored message, or 0 if the stored value is too short.
+func orderingGroupOf(value []byte) int64 {
+	if len(value) < valueHeaderBytes {
 		return 0
 	}
-	return decodeInt64(value[8:valuePrefixBytes])
+	return decodeInt64(value[8:valueHeaderBytes])
 }
 
 // decodeEntry decodes a stored message. If the value is damaged, the entry has an empty Message, and Problem gives the reason.
 func decodeEntry(key, value []byte, t failureRecord) outbox.Entry {
 	e := outbox.Entry{Seq: decodeInt64(key), Attempts: t.Attempts, Refused: t.Refused, Problem: t.Problem}
 	damage := outbox.ErrDamaged
-	if len(value) >= valuePrefixBytes {
+	if len(value) >= valueHeaderBytes {
 		e.Added = time.UnixMilli(decodeInt64(value[:8]))
 		// Copy the bytes, because a value from bbolt is valid only during its transaction.
-		e.Message, damage = outbox.Decode(bytes.Clone(value[valuePrefixBytes:]))
+		e.Message, damage = outbox.Decode(bytes.Clone(value[valueHeaderBytes:]))
 	}
 	if damage != nil {
 		e.Problem = damage.Error()
@@ -131,13 +131,13 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 			delete(s.retryAt, lane)
 		}
 	}
-	if !now.Before(s.unsendablePrefix.until) {
-		s.unsendablePrefix = unsendablePrefix{until: now.Add(time.Hour)}
+	if !now.Before(s.unsendable.until) {
+		s.unsendable = unsendableRange{until: now.Add(time.Hour)}
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messagesBucket).Cursor()
-		for k, v := c.Seek(encodeInt64(s.unsendablePrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
-			resume, backingOff := s.retryAt[laneOf(v)]
+		for k, v := c.Seek(encodeInt64(s.unsendable.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
+			resume, backingOff := s.retryAt[orderingGroupOf(v)]
 			if !backingOff {
 				t, err := failureRecordOf(tx, k)
 				if err != nil {
@@ -149,16 +149,16 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 				}
 			}
 			if len(taken) == 0 {
-				s.unsendablePrefix.to = decodeInt64(k)
-				if backingOff && resume.Before(s.unsendablePrefix.until) {
-					s.unsendablePrefix.until = resume
+				s.unsendable.to = decodeInt64(k)
+				if backingOff && resume.Before(s.unsendable.until) {
+					s.unsendable.until = resume
 				}
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		s.unsendablePrefix = unsendablePrefix{}
+		s.unsendable = unsendableRange{}
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
@@ -180,12 +180,12 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 				continue // the message was deleted from the outbox while it was being sent
 			}
 			if o.Pending {
-				retryAt[laneOf(value)] = time.Now().Add(o.Wait)
+				retryAt[orderingGroupOf(value)] = time.Now().Add(o.Wait)
 				continue
 			}
-			if _, paused := s.retryAt[laneOf(value)]; paused {
-				delete(s.retryAt, laneOf(value))
-				s.unsendablePrefix = unsendablePrefix{}
+			if _, paused := s.retryAt[orderingGroupOf(value)]; paused {
+				delete(s.retryAt, orderingGroupOf(value))
+				s.unsendable = unsendableRange{}
 			}
 			if o.Sent {
 				if err := deleteMessage(tx, key, value); err != nil {
@@ -205,7 +205,7 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 				return err
 			}
 			if !o.Refused {
-				retryAt[laneOf(value)] = time.Now().Add(o.Wait)
+				retryAt[orderingGroupOf(value)] = time.Now().Add(o.Wait)
 			}
 		}
 		return nil
@@ -224,7 +224,7 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 func deleteMessage(tx *bbolt.Tx, key, value []byte) error {
 	size := int64(len(value))
 	// Only a message with an OrderKey is in the index of ordering groups (lanes). Deleting a missing key is not an error.
-	if err := tx.Bucket(lanesBucket).Delete(append(encodeInt64(laneOf(value)), key...)); err != nil {
+	if err := tx.Bucket(orderingGroupsBucket).Delete(append(encodeInt64(orderingGroupOf(value)), key...)); err != nil {
 		return err
 	}
 	if err := tx.Bucket(failuresBucket).Delete(key); err != nil {
@@ -301,7 +301,7 @@ func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
 	n, err := s.updateMessages("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(failuresBucket).Delete(key) })
 	s.mu.Lock()
 	clear(s.retryAt)
-	s.unsendablePrefix = unsendablePrefix{}
+	s.unsendable = unsendableRange{}
 	s.mu.Unlock()
 	return n, err
 }

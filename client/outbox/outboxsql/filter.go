@@ -9,31 +9,31 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// rowExpressions contains SQL expressions for use in a query in which m is the alias of an outbox row. Two of them are subqueries about the
-// row's lane, which is its ordering group (see outbox.Lane). Each subquery is written so that the database reads only one live index entry,
-// however many rows the lane has and whatever the query planner's statistics say.
-type rowExpressions struct {
+// dialectExpressions contains SQL expressions for use in a query in which m is the alias of an outbox row. Two of them are subqueries about
+// the row's lane, which is its ordering group (see outbox.Lane). Each subquery is written so that the database reads only one live index
+// entry, however many rows the lane has and whatever the query planner's statistics say.
+type dialectExpressions struct {
 	topic     string // the row's topic, in a form that compares case-sensitively
 	retryTime string // when the row's ordering group may be retried, or 0 if no send of the group has failed
 	firstSeq  string // sequence number of the oldest row that is still to be sent in the row's ordering group
 }
 
-const whereUnrefusedInSameLane = " WHERE b.lane = m.lane AND b.refused = 0"
+const whereUnrejectedInOrderingGroup = " WHERE b.lane = m.lane AND b.refused = 0"
 
 // postgresAndSQLiteExpressions are the row expressions for PostgreSQL and SQLite. The subquery firstSeq compares the column lane with >=
 // instead of =. With =, PostgreSQL scans the primary key instead of the index on lane if most rows have the same lane.
-var postgresAndSQLiteExpressions = rowExpressions{
+var postgresAndSQLiteExpressions = dialectExpressions{
 	topic:     "m.topic",
-	retryTime: "(SELECT MAX(b.resume) FROM {t} b" + whereUnrefusedInSameLane + ")",
+	retryTime: "(SELECT MAX(b.resume) FROM {t} b" + whereUnrejectedInOrderingGroup + ")",
 	firstSeq:  "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
 }
 
-// loadRowExpressions returns the row expressions for the store's dialect. The table must exist.
+// loadDialectExpressions returns the row expressions for the store's dialect. The table must exist.
 //
 // MySQL needs its own expressions for two reasons. It compares topics without regard to case. It also reads all rows of an ordering group
 // if a subquery uses MAX or has no index hint. The index names for the hints are looked up by the indexes' columns, because a manually
 // created table may use other names.
-func (s *Store) loadRowExpressions(ctx context.Context) (*rowExpressions, error) {
+func (s *Store) loadDialectExpressions(ctx context.Context) (*dialectExpressions, error) {
 	if s.d != sqldb.MySQL {
 		return &postgresAndSQLiteExpressions, nil
 	}
@@ -51,37 +51,37 @@ func (s *Store) loadRowExpressions(ctx context.Context) (*rowExpressions, error)
 	if err != nil {
 		return nil, err
 	}
-	s.exprs.Store(&rowExpressions{
+	s.exprs.Store(&dialectExpressions{
 		topic:     "CAST(m.topic AS BINARY)",
-		retryTime: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + whereUnrefusedInSameLane + " ORDER BY b.resume DESC LIMIT 1)",
-		firstSeq:  "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + whereUnrefusedInSameLane + " ORDER BY b.seq LIMIT 1)",
+		retryTime: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + whereUnrejectedInOrderingGroup + " ORDER BY b.resume DESC LIMIT 1)",
+		firstSeq:  "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + whereUnrejectedInOrderingGroup + " ORDER BY b.seq LIMIT 1)",
 	})
 	return s.exprs.Load(), nil
 }
 
 // filterSQL is an outbox.Filter translated to SQL.
 type filterSQL struct {
-	row  string // SQL condition that needs only the columns of the outbox row itself
-	lane string // SQL condition that the row's ordering group is due, and has no unsent row at or before Filter.After
-	args []any  // the statement arguments: those of the field row, then those of the field lane
+	row   string // SQL condition that needs only the columns of the outbox row itself
+	group string // SQL condition that the row's ordering group is due, and has no unsent row at or before Filter.After
+	args  []any  // the statement arguments: those of the field row, then those of the field lane
 }
 
-// laneCheckMode says how often a query checks whether an ordering group (a lane) may be sent: for each row, or once for each group.
-type laneCheckMode int
+// orderingCheckMode says how often a query checks whether an ordering group (a lane) may be sent: for each row, or once for each group.
+type orderingCheckMode int
 
 const (
-	checkLanePerRow laneCheckMode = iota
-	checkLaneOnce
+	checkOrderingPerRow orderingCheckMode = iota
+	checkOrderingPerGroup
 )
 
-func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCheckMode) (c filterSQL, err error) {
-	t, err := s.loadRowExpressions(ctx)
+func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per orderingCheckMode) (c filterSQL, err error) {
+	t, err := s.loadDialectExpressions(ctx)
 	if err != nil {
 		return c, err
 	}
 	// Exclude permanently rejected messages with "refused <> 1" instead of "refused = 0". For the latter, PostgreSQL expects few rows until
 	// it has analyzed the table again, and so sorts the whole backlog for each batch.
-	c.row, c.lane = "m.refused <> 1", t.retryTime
+	c.row, c.group = "m.refused <> 1", t.retryTime
 	if f.After > 0 {
 		c.row += " AND m.seq > " + c.bindArg(f.After)
 	}
@@ -97,28 +97,28 @@ func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCh
 	}
 	if f.After > 0 {
 		head := t.firstSeq
-		if per == checkLanePerRow && s.d == sqldb.Postgres {
-			head = c.cachedFirstSeqExpr(t, f)
+		if per == checkOrderingPerRow && s.d == sqldb.Postgres {
+			head = c.cachedOldestInGroupSQL(t, f)
 		}
-		c.lane = "CASE WHEN " + head + " > " + c.bindArg(f.After) + " THEN " + t.retryTime + " END"
+		c.group = "CASE WHEN " + head + " > " + c.bindArg(f.After) + " THEN " + t.retryTime + " END"
 	}
-	c.lane += " <= " + c.latestRetryTimeExpr(t, f)
+	c.group += " <= " + c.latestRetryTimeExpr(t, f)
 	return c, nil
 }
 
-// cachedFirstSeqExpr returns a PostgreSQL expression for the sequence number of the oldest unsent row in a row's ordering group. It has the
-// same value as rowExpressions.firstSeq, but looks up each large group only once per query. A group is large if it has more than
-// longLaneRows of the next rowsPerSearch rows. The lookup is slow because, until a vacuum, PostgreSQL also reads the index entries of the
-// group's deleted rows.
-func (c *filterSQL) cachedFirstSeqExpr(t *rowExpressions, f outbox.Filter) string {
-	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bindArg(f.After), " ORDER BY seq LIMIT ", rowsPerSearch,
-		") w GROUP BY lane HAVING COUNT(*) > ", longLaneRows)
+// cachedOldestInGroupSQL returns a PostgreSQL expression for the sequence number of the oldest unsent row in a row's ordering group. It has
+// the same value as dialectExpressions.firstSeq, but looks up each large group only once per query. A group is large if it has more than
+// largeOrderingGroupRows of the next maxRowsPerSearch rows. The lookup is slow because, until a vacuum, PostgreSQL also reads the index
+// entries of the group's deleted rows.
+func (c *filterSQL) cachedOldestInGroupSQL(t *dialectExpressions, f outbox.Filter) string {
+	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bindArg(f.After), " ORDER BY seq LIMIT ", maxRowsPerSearch,
+		") w GROUP BY lane HAVING COUNT(*) > ", largeOrderingGroupRows)
 	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.firstSeq + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.firstSeq + ")"
 }
 
 // latestRetryTimeExpr returns an SQL expression for a cutoff time: a row passes filter f only if its retry time is at or before the cutoff.
 // The cutoff is the current time, unless f skips or postpones the retries of the row's topic.
-func (c *filterSQL) latestRetryTimeExpr(t *rowExpressions, f outbox.Filter) string {
+func (c *filterSQL) latestRetryTimeExpr(t *dialectExpressions, f outbox.Filter) string {
 	if f.UntriedOnly {
 		return "0"
 	}

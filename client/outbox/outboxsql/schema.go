@@ -8,13 +8,13 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// slotCount is the number of slots. A slot is a partition of the outbox table that one process at a time leases for sending. The slot of a
-// message is given by the low bits of its ordering group (see outbox.Lane).
-const slotCount = 64
+// partitionCount is the number of slots. A slot is a partition of the outbox table that one process at a time leases for sending. The slot
+// of a message is given by the low bits of its ordering group (see outbox.Lane).
+const partitionCount = 64
 
 // migrationSteps returns all migration statements, in order. New ones may only be appended.
 func migrationSteps(d sqldb.Dialect, table string) []string {
-	numbers := make([]string, slotCount)
+	numbers := make([]string, partitionCount)
 	for i := range numbers {
 		numbers[i] = fmt.Sprintf("(%d, '', 0)", i)
 	}

@@ -20,13 +20,13 @@ type Store struct {
 	d           sqldb.Dialect
 	table       string
 	maxMessages int
-	clock       atomic.Int64                   // the database's time at the last call of Take or TakeFiltered, in ms since 1970
-	exprs       atomic.Pointer[rowExpressions] // the SQL expressions with index hints that loadRowExpressions built; only for MySQL
+	clock       atomic.Int64                       // the database's time at the last call of Take or TakeFiltered, in ms since 1970
+	exprs       atomic.Pointer[dialectExpressions] // the SQL expressions with index hints that loadDialectExpressions built; only for MySQL
 
-	mu               sync.Mutex // guards the following fields
-	counted          time.Time  // the table's rows are counted again when this time is more than a second ago
-	estimatedRows    int        // the last count of rows, plus the messages added since
-	unsendablePrefix unsendablePrefix
+	mu            sync.Mutex // guards the following fields
+	counted       time.Time  // the table's rows are counted again when this time is more than a second ago
+	estimatedRows int        // the last count of rows, plus the messages added since
+	unsendable    unsendableRange
 }
 
 var _ outbox.Scanner = (*Store)(nil)
@@ -116,7 +116,7 @@ func (s *Store) insertMessages(ctx context.Context, on sqldb.Runner, ms []*clien
 				return err
 			}
 			lane := outbox.Lane(m)
-			args = append(args, truncate(toASCII(m.ID), maxIDLength), m.Topic, lane, lane&(slotCount-1), data)
+			args = append(args, truncate(toASCII(m.ID), maxIDLength), m.Topic, lane, lane&(partitionCount-1), data)
 		}
 		rows := strings.TrimSuffix(strings.Repeat("(?, ?, ?, ?, {now}, ?), ", len(chunk)), ", ")
 		if _, err := s.exec(ctx, on, "INSERT INTO {t} (id, topic, lane, slot, added, data) VALUES "+rows, args...); err != nil {

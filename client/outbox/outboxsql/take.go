@@ -11,20 +11,22 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// maxSlotsPerTake is how many of the table's 64 partitions (slots) one Take leases at most, so that other processes can lease the rest.
-const maxSlotsPerTake = 16
+// maxLeasedPartitions is how many of the table's 64 partitions (slots) one Take leases at most, so that other processes can lease the rest.
+const maxLeasedPartitions = 16
 
 // Take leases the table partitions (slots) that contain the oldest sendable messages, and returns at most n messages from them.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
-	return s.leaseAndRead(ctx, token, n, lease, func() (sendableSlots, error) { return s.findSendableSlotsAfterPrefix(ctx, n) })
+	return s.leaseAndRead(ctx, token, n, lease, func() (sendablePartitions, error) { return s.findPartitionsSkippingUnsendable(ctx, n) })
 }
 
 // TakeFiltered is [Store.Take] for the messages that pass a filter.
 func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) ([]outbox.Entry, error) {
-	return s.leaseAndRead(ctx, token, n, lease, func() (sendableSlots, error) { return s.findSendableSlots(ctx, f, min(n, 4*maxSlotsPerTake)) })
+	return s.leaseAndRead(ctx, token, n, lease, func() (sendablePartitions, error) {
+		return s.findSendablePartitions(ctx, f, min(n, 4*maxLeasedPartitions))
+	})
 }
 
-func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease time.Duration, find func() (sendableSlots, error)) ([]outbox.Entry, error) {
+func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease time.Duration, find func() (sendablePartitions, error)) ([]outbox.Entry, error) {
 	if err := s.handleClockRewind(ctx, lease); err != nil {
 		return nil, fmt.Errorf("search outbox: %w", err)
 	}
@@ -32,17 +34,17 @@ func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease tim
 	if err != nil {
 		return nil, fmt.Errorf("search outbox: %w", err)
 	}
-	if len(seen.slots) == 0 {
+	if len(seen.partitions) == 0 {
 		return nil, nil
 	}
-	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.slots))+")",
-		append([]any{token, lease.Milliseconds()}, seen.slots...)...)
+	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.partitions))+")",
+		append([]any{token, lease.Milliseconds()}, seen.partitions...)...)
 	if err != nil || won == 0 {
 		return nil, err // err is nil if other processes leased all the wanted table partitions (slots) first
 	}
 	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
-		return nil, s.releaseSlots(context.WithoutCancel(ctx), s.db, token, err)
+		return nil, s.releasePartitionLeases(context.WithoutCancel(ctx), s.db, token, err)
 	}
 	return entries, nil
 }
@@ -61,16 +63,16 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	if err != nil || len(slots) == 0 {
 		return nil, err
 	}
-	c, err := s.translateFilter(ctx, f, checkLanePerRow)
+	c, err := s.translateFilter(ctx, f, checkOrderingPerRow)
 	if err != nil {
 		return nil, err
 	}
-	return s.readEntries(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
+	return s.readEntries(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.group+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// releaseSlots ends the lease on the table partitions (slots) that are leased with token. It returns the argument err if that is not nil,
-// and otherwise the error of its own statement.
-func (s *Store) releaseSlots(ctx context.Context, on sqldb.Runner, token string, err error) error {
+// releasePartitionLeases ends the lease on the table partitions (slots) that are leased with token. It returns the argument err if that is
+// not nil, and otherwise the error of its own statement.
+func (s *Store) releasePartitionLeases(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
 	if err == nil {
 		err = failed
@@ -144,7 +146,7 @@ func (s *Store) storeOutcomes(ctx context.Context, token string, outcomes []outb
 		if _, err := s.execForSeqs(ctx, tx, s.deleteStatement, sent); err != nil {
 			return err
 		}
-		return s.releaseSlots(ctx, tx, token, nil)
+		return s.releasePartitionLeases(ctx, tx, token, nil)
 	})
 }
 
@@ -213,7 +215,7 @@ func (s *Store) Retry(ctx context.Context, seqs ...int64) (int, error) {
 		return "UPDATE {t} SET attempts = 0, refused = 0, resume = {now} WHERE seq IN (" + sqldb.List(n) + ")"
 	}, seqs)
 	s.mu.Lock()
-	s.unsendablePrefix = unsendablePrefix{}
+	s.unsendable = unsendableRange{}
 	s.mu.Unlock()
 	if err != nil {
 		return n, fmt.Errorf("retry messages of outbox: %w", err)

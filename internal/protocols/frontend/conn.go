@@ -22,7 +22,7 @@ type Conn struct {
 	identity broker.Identity
 
 	// These contexts are set only for connections of [Listener.Serve]. stopCtx ends when the server's shutdown begins, and workCtx ends
-	// [DrainTime] later. waitCtx ends when shutdown begins or the client disconnects.
+	// [ShutdownTimeout] later. waitCtx ends when shutdown begins or the client disconnects.
 	stopCtx, workCtx, waitCtx context.Context
 	cancelWaits               context.CancelFunc
 	tasks                     panics.Tasks
@@ -32,12 +32,12 @@ type Conn struct {
 	anonymous    atomic.Bool  // the client must sign in, and has not yet
 	interrupted  atomic.Bool  // Interrupt has been called
 	reported     atomic.Bool  // the reason for closing the connection has been logged, or must not be logged
-	unregistered atomic.Bool  // Unregister has been called
+	unregistered atomic.Bool  // RemoveFromListener has been called
 	unanswered   atomic.Int32 // number of requests in progress: read by ReadFrame, and awaiting Frame.Release
 }
 
 // Open wraps a connection from [Listener.Accept], counts it as open and applies the limits on connections that have not signed in. The
-// caller must call [Conn.Close], or [Conn.Unregister] if the caller closes raw directly.
+// caller must call [Conn.Close], or [Conn.RemoveFromListener] if the caller closes raw directly.
 func (l *Listener) Open(raw net.Conn) *Conn {
 	name, problem := remoting.CertifiedName(remoting.WithConn(context.Background(), raw))
 	c := &Conn{Conn: raw, listener: l, identity: admission.ConnectionIdentity(l.protocol.Name, AddrPort(raw.RemoteAddr()), name, problem)}
@@ -65,25 +65,25 @@ func (c *Conn) serve(stopping, work context.Context, handle func(*Conn) error) {
 	c.waitCtx, c.cancelWaits = context.WithCancel(stopping)
 	defer context.AfterFunc(stopping, func() { c.SetReadDeadline(time.Now()) })()
 	defer context.AfterFunc(work, c.Interrupt)()
-	c.runOrEnd(func() error { return handle(c) })
-	c.cancelWaitsAndAbort(nil)
+	c.runAndAbortOnError(func() error { return handle(c) })
+	c.cancelContextAndAbort(nil)
 	c.tasks.Wait()
 }
 
-// runOrEnd calls f, and ends the connection if f fails or panics.
-func (c *Conn) runOrEnd(f func() error) {
+// runAndAbortOnError calls f, and ends the connection if f fails or panics.
+func (c *Conn) runAndAbortOnError(f func() error) {
 	defer func() {
 		if c.listener.ReportPanic(recover()) {
-			c.cancelWaitsAndAbort(nil)
+			c.cancelContextAndAbort(nil)
 		}
 	}()
 	if err := f(); err != nil {
-		c.cancelWaitsAndAbort(err)
+		c.cancelContextAndAbort(err)
 	}
 }
 
-// cancelWaitsAndAbort cancels the context of [Conn.WaitContext], and passes cause, which may be nil, to [Conn.Abort].
-func (c *Conn) cancelWaitsAndAbort(cause error) {
+// cancelContextAndAbort cancels the context of [Conn.ContextUntilDisconnect], and passes cause, which may be nil, to [Conn.Abort].
+func (c *Conn) cancelContextAndAbort(cause error) {
 	c.cancelWaits()
 	c.Abort(cause)
 	c.reported.Store(true) // Abort makes pending reads and writes fail; do not log those failures as timeouts
@@ -91,10 +91,11 @@ func (c *Conn) cancelWaitsAndAbort(cause error) {
 
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the
 // connection.
-func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.runOrEnd(f) }) }
+func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.runAndAbortOnError(f) }) }
 
-// WaitContext returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.
-func (c *Conn) WaitContext() context.Context { return c.waitCtx }
+// ContextUntilDisconnect returns the context for blocking waits, such as long polls. The context ends when the client disconnects or
+// shutdown begins.
+func (c *Conn) ContextUntilDisconnect() context.Context { return c.waitCtx }
 
 // Identity returns the client's identity as given by its address and TLS certificate, without any later sign-in.
 func (c *Conn) Identity() broker.Identity { return c.identity }
@@ -102,8 +103,8 @@ func (c *Conn) Identity() broker.Identity { return c.identity }
 // LacksTLS reports whether the connection is in plain text although the setting tls-mode requires TLS.
 func (c *Conn) LacksTLS() bool { return c.listener.RequireTLS && !remoting.Encrypted(c.Conn) }
 
-// Endpoints maps the ID of each node to the host:port at which this client can reach that node with the connection's protocol.
-func (c *Conn) Endpoints() map[uint64]string {
+// NodeAddrs maps the ID of each node to the host:port at which this client can reach that node with the connection's protocol.
+func (c *Conn) NodeAddrs() map[uint64]string {
 	return c.listener.Endpoints(c.listener.protocol.Name, AddrPort(c.LocalAddr()))
 }
 
@@ -122,17 +123,17 @@ func (c *Conn) Interrupt() {
 	c.SetDeadline(time.Now())
 }
 
-// Unregister removes the connection from the listener's counts and stops its sign-in timer, without closing the socket. Repeated calls do
-// nothing.
-func (c *Conn) Unregister() {
+// RemoveFromListener removes the connection from the listener's counts and stops its sign-in timer, without closing the socket. Repeated
+// calls do nothing.
+func (c *Conn) RemoveFromListener() {
 	if !c.unregistered.Swap(true) {
 		c.MarkSignedIn()
 		c.listener.open.Add(-1)
 	}
 }
 
-// Close calls [Conn.Unregister], and closes the socket.
+// Close calls [Conn.RemoveFromListener], and closes the socket.
 func (c *Conn) Close() error {
-	c.Unregister()
+	c.RemoveFromListener()
 	return c.Conn.Close()
 }

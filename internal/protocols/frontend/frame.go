@@ -53,9 +53,9 @@ func (f *Frame) ReleaseBuffer() {
 	f.buffers.Release()
 }
 
-// WaitContext returns the context for a request that blocks, such as a long poll. The context carries the request's memory reservation, and
-// ends when [Conn.WaitContext] ends.
-func (f *Frame) WaitContext() (context.Context, context.CancelFunc) {
+// ContextUntilDisconnect returns the context for a request that blocks, such as a long poll. The context carries the request's memory
+// reservation, and ends when [Conn.ContextUntilDisconnect] ends.
+func (f *Frame) ContextUntilDisconnect() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(f.Memory)
 	release := context.AfterFunc(f.conn.waitCtx, cancel)
 	return ctx, func() { release(); cancel() }
@@ -68,7 +68,7 @@ func (f *Frame) Release() {
 }
 
 // ReadFrame waits for the next frame, reserves memory for it and reads it. Only one goroutine at a time may call ReadFrame. ReadFrame fails
-// once shutdown begins. Any error also cancels the context of [Conn.WaitContext].
+// once shutdown begins. Any error also cancels the context of [Conn.ContextUntilDisconnect].
 func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	defer func() {
 		if err != nil {

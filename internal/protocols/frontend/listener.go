@@ -39,7 +39,7 @@ func (l *Listener) requiresAuthentication() bool {
 }
 
 // Serve calls handle for each connection in a new goroutine, and closes the connection afterwards. When ctx ends, Serve cancels all
-// blocking waits, and returns once the remaining requests have finished or have been interrupted after [DrainTime].
+// blocking waits, and returns once the remaining requests have finished or have been interrupted after [ShutdownTimeout].
 func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
@@ -48,7 +48,7 @@ func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
 		conns.Go(l.Log, func() { l.Open(raw).serve(ctx, work, handle) })
 	}
-	defer panics.AfterFunc(l.Log, DrainTime, abort).Stop()
+	defer panics.AfterFunc(l.Log, ShutdownTimeout, abort).Stop()
 	conns.Wait()
 }
 

@@ -29,12 +29,12 @@ type Protocol struct {
 
 // Server serves the connections of a [Listener].
 type Server interface {
-	// Run serves until ctx ends, and then lets requests finish for at most [DrainTime]. It is called once.
+	// Run serves until ctx ends, and then lets requests finish for at most [ShutdownTimeout]. It is called once.
 	Run(ctx context.Context) error
 }
 
-// DrainTime is how long shutdown waits for requests in flight.
-const DrainTime = 2 * time.Second
+// ShutdownTimeout is how long shutdown waits for requests in flight.
+const ShutdownTimeout = 2 * time.Second
 
 // Options contains the dependencies and settings that all protocols of a node share.
 type Options struct {

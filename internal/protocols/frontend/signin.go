@@ -64,9 +64,9 @@ func (c *Conn) MarkSignedIn() {
 	}
 }
 
-// ThrottleGuesses slows down brute-force attacks, and must be called after each check of a secret or a signature. It counts a failed check,
-// and sleeps if the address has had too many failures. A successful check is delayed too, or the delay would reveal the result.
-func (l *Listener) ThrottleGuesses(ctx context.Context, from netip.Addr, failed bool) {
+// ThrottleAuthFailures slows down brute-force attacks, and must be called after each check of a secret or a signature. It counts a failed
+// check, and sleeps if the address has had too many failures. A successful check is delayed too, or the delay would reveal the result.
+func (l *Listener) ThrottleAuthFailures(ctx context.Context, from netip.Addr, failed bool) {
 	exceeded := l.Failures.Exceeded(from)
 	if failed {
 		l.Failures.Add(l.protocol.Name, from)
@@ -86,7 +86,7 @@ func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
 // that the client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
 func (c *Conn) SignIn(user, key string) broker.Identity {
 	l, id := c.listener, broker.Identity{Protocol: c.identity.Protocol, Addr: c.identity.Addr}
-	l.ThrottleGuesses(c.waitCtx, id.Addr.Addr(), key == "")
+	l.ThrottleAuthFailures(c.waitCtx, id.Addr.Addr(), key == "")
 	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
 		// The authorization check is called only so that it records the failed sign-in; its refusal is expected.

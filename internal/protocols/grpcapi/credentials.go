@@ -92,7 +92,7 @@ func (c *connection) identify(ctx context.Context) (broker.Identity, error) {
 		return id, nil
 	}
 	if authorization != "" {
-		s.opts.Listener.ThrottleGuesses(ctx, from, id.Failure == admission.WrongKey)
+		s.opts.Listener.ThrottleAuthFailures(ctx, from, id.Failure == admission.WrongKey)
 	}
 	if id.User != "" {
 		c.proven.Store(new(id.User))

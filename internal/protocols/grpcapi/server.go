@@ -91,7 +91,7 @@ func (s *Server) Run(ctx context.Context) error {
 	serving.Go(func() { err = s.grpc.Serve(s.opts.Listener) })
 	<-ctx.Done()
 	s.stop()
-	defer panics.AfterFunc(s.log, frontend.DrainTime, s.grpc.Stop).Stop()
+	defer panics.AfterFunc(s.log, frontend.ShutdownTimeout, s.grpc.Stop).Stop()
 	s.grpc.GracefulStop()
 	serving.Wait()
 	if errors.Is(err, grpc.ErrServerStopped) {

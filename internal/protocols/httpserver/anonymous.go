@@ -36,7 +36,7 @@ func (d *Server) trackConn(ctx context.Context, c net.Conn) context.Context {
 func (d *Server) connChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		if conn, ok := d.open.LoadAndDelete(c); ok {
-			conn.(*frontend.Conn).Unregister()
+			conn.(*frontend.Conn).RemoveFromListener()
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (d *Server) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	defer time.AfterFunc(waitTime, func() { interrupt(errStopping) }).Stop()
-	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), frontend.DrainTime)
+	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), frontend.ShutdownTimeout)
 	defer cancel()
 	if d.server.Shutdown(stop) != nil {
 		_ = d.server.Close() // who has not taken its answer by now does not get it

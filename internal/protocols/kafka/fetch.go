@@ -63,7 +63,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		out.ErrorCode = c.fail(ofPartition, code.FetchSessionIDNotFound)
 		return
 	}
-	ctx, cancel := c.frame.WaitContext()
+	ctx, cancel := c.frame.ContextUntilDisconnect()
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes)}
 	f.plan(in, out)

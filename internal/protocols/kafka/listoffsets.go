@@ -28,7 +28,7 @@ var specialTimes = map[int64]struct {
 }
 
 func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
-	ctx, cancel := c.frame.WaitContext() // a search by time may take long
+	ctx, cancel := c.frame.ContextUntilDisconnect() // a search by time may take long
 	defer cancel()
 	mentions := map[partitionKey]int{}
 	for _, t := range in.Topics {

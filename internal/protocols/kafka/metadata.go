@@ -31,7 +31,7 @@ type brokers map[int32]kmsg.MetadataResponseBroker
 
 func (c *call) brokers() brokers {
 	all := brokers{}
-	for node, address := range c.Endpoints() {
+	for node, address := range c.NodeAddrs() {
 		host, text, _ := net.SplitHostPort(address) // the server has made it
 		port, _ := strconv.Atoi(text)
 		all[brokerID(node)] = kmsg.MetadataResponseBroker{NodeID: brokerID(node), Host: host, Port: int32(port)}

@@ -184,7 +184,7 @@ func (c *call) append(ctx context.Context, shard string, r *broker.AppendRequest
 			err = refuse(code.MessageTooLarge, "%v", err)
 		case why.Reason == refusal.Busy:
 			pause := max(why.RetryAfter, minRetryPause)
-			if time.Until(until) > pause && period.Sleep(c.WaitContext(), pause) {
+			if time.Until(until) > pause && period.Sleep(c.ContextUntilDisconnect(), pause) {
 				continue
 			}
 			c.slowDown(min(pause, maxProduceWait))

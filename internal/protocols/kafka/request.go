@@ -135,10 +135,11 @@ func (c *call) keepMemory(elements int) {
 	c.memory.Give(c.memory.Bytes() - int64(len(c.frame.Bytes)) - int64(elements)*elementBytes)
 }
 
-// waitingForGroup is [frontend.Frame.WaitContext] for a request that waits for the other members. It also ends if other requests need this one's memory.
+// waitingForGroup is [frontend.Frame.ContextUntilDisconnect] for a request that waits for the other members. It also ends if other requests
+// need this one's memory.
 func (c *call) waitingForGroup(elements int) (context.Context, context.CancelFunc) {
 	c.keepMemory(elements)
-	ctx, cancel := c.frame.WaitContext()
+	ctx, cancel := c.frame.ContextUntilDisconnect()
 	ctx, stop := c.memory.UntilNeeded(ctx)
 	return ctx, func() { stop(); cancel() }
 }

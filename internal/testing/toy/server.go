@@ -115,7 +115,7 @@ func (c *connection) start(f *frontend.Frame, r *Request) {
 	default:
 		c.Go(func() error {
 			defer release()
-			ctx, cancel := f.WaitContext()
+			ctx, cancel := f.ContextUntilDisconnect()
 			defer cancel()
 			return reply(c.answer(ctx, f, r))
 		})
@@ -172,7 +172,7 @@ func (c *connection) writeNotices() error {
 			if err := c.WriteFrame(nil, Encode(a)); err != nil {
 				return err
 			}
-		case <-c.WaitContext().Done():
+		case <-c.ContextUntilDisconnect().Done():
 			return nil
 		}
 	}
