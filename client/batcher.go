@@ -27,7 +27,7 @@ func (w *batchDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) {
 // dispatchQueue passes the messages of a queue to the BatchHandler, batch by batch, until the queue is no longer assigned.
 func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
 	for l.awaitFullBatchOrTimeout() && w.acquireHandlerPermit(l) {
-		// Take the messages only after the wait for a handler slot, so that the batch includes those that arrived during the wait.
+		// Take the messages only after the wait for a handler permit, so that the batch includes those that arrived during the wait.
 		items := l.fetched.Take(l.m.o.batch)
 		if !l.m.o.ordered {
 			l.m.tag.Go(func() { w.handleUnordered(l, items) })
@@ -56,13 +56,13 @@ func (w *batchDispatcher) acquireHandlerPermit(l *assignedQueue) bool {
 	return false
 }
 
-// releaseHandlerPermit records that a handler call has returned, and frees the slot that acquireHandlerPermit took.
+// releaseHandlerPermit records that a handler call has returned, and frees the permit that acquireHandlerPermit took.
 func (w *batchDispatcher) releaseHandlerPermit(l *assignedQueue) {
 	l.endHandler()
 	<-w.permits
 }
 
-// handleUnordered passes messages of an unordered queue to the BatchHandler, applies the results, and then releases the handler slot that
+// handleUnordered passes messages of an unordered queue to the BatchHandler, applies the results, and then releases the handler permit that
 // the caller acquired.
 func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessage) {
 	defer w.releaseHandlerPermit(l)
@@ -74,7 +74,7 @@ func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessa
 	}
 }
 
-// handleOrdered passes messages of an ordered queue to the BatchHandler, and then releases the handler slot that the caller acquired. It
+// handleOrdered passes messages of an ordered queue to the BatchHandler, and then releases the handler permit that the caller acquired. It
 // returns the messages that must be handled again, after sleeping for their retry delay.
 func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage) []fetchedMessage {
 	var wait time.Duration

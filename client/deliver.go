@@ -83,7 +83,7 @@ func (p *Producer) sleepBeforeRetry(ctx context.Context, d time.Duration) bool {
 
 // sendAndReleaseInFlightQuota calls sendWithRetries, and then releases the send's share of the MaxInFlight limit. Request and
 // SendInTransaction use it, because after the send they wait for a reply or a local transaction, which may depend on other sends that need
-// the capacity. Close still waits until the caller has called endRequestReplyOrTransaction.
+// that share. Close still waits until the caller has called endRequestReplyOrTransaction.
 func (p *Producer) sendAndReleaseInFlightQuota(ctx context.Context, send *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&send.reservation)
 	return p.sendWithRetries(ctx, send, 0)

@@ -50,7 +50,7 @@ func (p *Producer) tryAppendToPendingBatch(ctx context.Context, m *Message, done
 }
 
 // batchAppendBodySizeLimit returns the body size, in bytes, from which tryAppendToPendingBatch rejects a message. The result is 0 if the
-// producer's options rule out the fast path.
+// producer's options make every message need a pendingSend.
 func (p *Producer) batchAppendBodySizeLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0

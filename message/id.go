@@ -86,8 +86,8 @@ func newUniqueKeyGenerator() *uniqueKeyGenerator {
 	return &uniqueKeyGenerator{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// reserveTimeAndCounter reserves n consecutive stamps and returns the first. A stamp is the variable part of a unique key: the time in ms
-// since 1970, followed by a 16-bit counter. Stamps always increase, even if the clock stops or goes back.
+// reserveTimeAndCounter reserves n consecutive values for the variable part of a unique key, and returns the first. A value is the time in
+// ms since 1970, followed by a 16-bit counter. The values always increase, even if the clock stops or goes back.
 func (k *uniqueKeyGenerator) reserveTimeAndCounter(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
@@ -141,8 +141,9 @@ func NewUniqueKey() string {
 	return string(AppendUniqueKey(buf[:0]))
 }
 
-// A KeySequence generates keys like [AppendUniqueKey], but reads the clock only once per 64 keys, which suits bursts of messages. The zero
-// value is ready for use by one goroutine at a time. A sequence that has been used must not be copied.
+// A KeySequence generates unique message IDs (the values of [PropertyUniqueKey]) in bulk. Unlike [AppendUniqueKey], it reads the clock only
+// once per 64 IDs, which suits bursts of messages. The zero value is ready for use by one goroutine at a time. A sequence that has been
+// used must not be copied.
 type KeySequence struct {
 	next, end uint64
 	last      [2 * uniqueKeySize]byte

@@ -4,9 +4,12 @@ import "strings"
 
 // Maximum lengths of names, in bytes.
 const (
-	MaxTopic     = 127 // ordinary topics
-	MaxLongTopic = 255 // topics that begin with RetryPrefix or DLQPrefix
-	MaxGroup     = 120
+	// MaxTopic is the maximum length in bytes of an ordinary topic's name.
+	MaxTopic = 127
+	// MaxLongTopic is the maximum length in bytes of a topic name that begins with RetryPrefix or DLQPrefix.
+	MaxLongTopic = 255
+	// MaxGroup is the maximum length in bytes of a group's name.
+	MaxGroup = 120
 )
 
 // Reserved prefixes and suffixes of topic and group names.
@@ -25,12 +28,12 @@ const (
 	TopicTimer            = "rmq_sys_wheel_timer"         // delayed messages that have an arbitrary delivery time
 	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC"    // transactional messages before their commit ("half messages")
 	TopicHalfOp           = "RMQ_SYS_TRANS_OP_HALF_TOPIC" // RocketMQ's log of transactions that have ended
-	TopicTrace            = "RMQ_SYS_TRACE_TOPIC"
-	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC" // transactional messages whose producer never reported an outcome
-	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC"    // delayed messages that cannot be delivered, e.g. to a deleted topic
-	TopicSelfTest         = "SELF_TEST_TOPIC"
-	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"
-	TopicBenchmark        = "BenchmarkTest"
+	TopicTrace            = "RMQ_SYS_TRACE_TOPIC"         // the default topic for the message traces that clients send
+	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC"  // transactional messages whose producer never reported an outcome
+	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC"     // delayed messages that cannot be delivered, e.g. to a deleted topic
+	TopicSelfTest         = "SELF_TEST_TOPIC"             // reserved by RocketMQ; clients may not send to it
+	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"          // RocketMQ's topic for reports of pulls at an offset outside the queue
+	TopicBenchmark        = "BenchmarkTest"               // a predefined topic with many queues, for load tests
 	topicCheckpoint       = "CHECKPOINT_TOPIC"
 	topicRocksDBHalf      = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
 	topicRocksDBHalfOp    = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"

@@ -38,54 +38,60 @@ const (
 	PropertyRegion              = "MSG_REGION"                     // the broker's region; added to each message that is not in a batch
 	PropertyTraceOn             = "TRACE_ON"                       // whether tracing is on; added to each message that is not in a batch
 	PropertyCluster             = "CLUSTER"                        // the cluster's name, for routing replies; added by the broker
-	PropertyInnerNum            = "INNER_NUM"                      // number of messages in a batch that is stored as one record
-	PropertyInnerBase           = "INNER_BASE"                     // first queue offset of a batch that is stored as one record
 	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // set by the sender: seconds until the broker asks whether to commit
 	PropertyPreparedQueueOffset = "TRAN_PREPARED_QUEUE_OFFSET"     // offset at which an uncommitted message was first stored in TopicHalf
 	PropertyTransactionID       = "__transactionId__"              // the transaction's ID
 	PropertyTransactionChecks   = "TRANSACTION_CHECK_TIMES"        // how often the broker has asked for the transaction's outcome
-	PropertyInstanceID          = "INSTANCE_ID"
-	PropertyCorrelationID       = "CORRELATION_ID"  // request-reply: matches a reply to its request
-	PropertyReplyToClient       = "REPLY_TO_CLIENT" // request-reply: client id of the requester
-	PropertyTTL                 = "TTL"             // request-reply: timeout in ms
-	PropertyMessageType         = "MSG_TYPE"        // request-reply: "reply" if the message is a reply
-	PropertyArriveTime          = "ARRIVE_TIME"     // request-reply: when the reply reached the requester
-	PropertyPushReplyTime       = "PUSH_REPLY_TIME" // request-reply: when the broker forwarded the reply
-	PropertyPopReceipt          = "POP_CK"          // handle for acknowledging a popped message; removed if a producer sets it
-	PropertyPopReceiptOffset    = "POP_CK_OFFSET"
-	PropertyFirstPopTime        = "1ST_POP_TIME"       // time of the first delivery in pop mode, in ms since 1970
-	PropertyOriginGroup         = "ORIGIN_GROUP"       // the group that is to consume a retried message, in pop mode
-	PropertyShardingKey         = "__SHARDINGKEY"      // the order key: messages with the same key keep their order
-	PropertyPriority            = "_SYS_MSG_PRIORITY_" // set by the sender: a priority from 0 up, which is used as the queue ID
-	PropertyLiteTopic           = "__LITE_TOPIC"       // set by the sender: name of a sub-topic that has its own queue
-	PropertyForwardQueueID      = "PROPERTY_FORWARD_QUEUE_ID"
-	PropertyRedirect            = "REDIRECT"
-	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH"     // set by the sender: LMQ queues that also get the message, comma-separated
-	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET" // the message's offset in each queue of PropertyMultiDispatch
-	PropertyTraceContext        = "TRACE_CONTEXT"            // the trace context that a gRPC producer has sent
-	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"          // set by the sender: delay in seconds; overrides the two timer properties in ms
-	PropertyTimerDelayMs        = "TIMER_DELAY_MS"           // set by the sender: delay in ms; overrides PropertyTimerDeliverMs
-	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS"         // set by the sender: delivery time in ms since 1970
-	PropertyTimerOutMs          = "TIMER_OUT_MS"             // delivery time of a delayed message, as computed by the broker
-	PropertyTimerEnqueueMs      = "TIMER_ENQUEUE_MS"
-	PropertyTimerDequeueMs      = "TIMER_DEQUEUE_MS"
-	PropertyTimerRollTimes      = "TIMER_ROLL_TIMES"
-	PropertyTimerDeleteKey      = "TIMER_DEL_UNIQKEY" // in RocketMQ's recall marker: topic and ID of the delayed message to cancel
-	PropertyTimerDelayLevel     = "TIMER_DELAY_LEVEL"
-	PropertyBornHost            = "__BORNHOST" // the host name that a gRPC producer has reported
-	PropertyBornTimestamp       = "BORN_TIMESTAMP"
-	PropertyDLQOriginTopic      = "DLQ_ORIGIN_TOPIC"
-	PropertyDLQOriginMessageID  = "DLQ_ORIGIN_MESSAGE_ID"
-	PropertyDLQReason           = "DLQ_REASON"       // MetaQ only: why the message became a dead letter
-	PropertyDLQTime             = "DLQ_TIME"         // MetaQ only: when the message became a dead letter, in ms since 1970
-	PropertyDLQClient           = "DLQ_CLIENT"       // MetaQ only: ID and address of a dead letter's last consumer, if known
-	PropertyDLQAttempts         = "DLQ_ATTEMPTS"     // MetaQ only: number of failed attempts to consume a dead letter
-	PropertyLastAttempt         = "LAST_ATTEMPT"     // MetaQ only: true if one more failure makes the message a dead letter
-	PropertyError               = "METAQ_ERROR"      // MetaQ only: the consumer's error from the last attempt
-	PropertyErrorKind           = "METAQ_ERROR_KIND" // MetaQ only: category of PropertyError, for grouping dead letters
-	PropertyCRC32               = "__CRC32#"         // checksum of a record, always the last property
-	PropertyTopicSysFlag        = "__RMQ.TRANSIENT.TOPIC_SYS_FLAG"
-	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG"
+	PropertyInstanceID          = "INSTANCE_ID"                    // a namespace that the client names; MetaQ does not interpret the value
+	PropertyCorrelationID       = "CORRELATION_ID"                 // request-reply: matches a reply to its request
+	PropertyReplyToClient       = "REPLY_TO_CLIENT"                // request-reply: client id of the requester
+	PropertyTTL                 = "TTL"                            // request-reply: timeout in ms
+	PropertyMessageType         = "MSG_TYPE"                       // request-reply: "reply" if the message is a reply
+	PropertyArriveTime          = "ARRIVE_TIME"                    // request-reply: when the reply reached the requester
+	PropertyPushReplyTime       = "PUSH_REPLY_TIME"                // request-reply: when the broker forwarded the reply
+	PropertyPopReceipt          = "POP_CK"                         // handle for acknowledging a popped message; removed if a producer sets it
+	PropertyPopReceiptOffset    = "POP_CK_OFFSET"                  // reserved by RocketMQ; MetaQ does not interpret the value
+	PropertyFirstPopTime        = "1ST_POP_TIME"                   // time of the first delivery in pop mode, in ms since 1970
+	PropertyOriginGroup         = "ORIGIN_GROUP"                   // the group that is to consume a retried message, in pop mode
+	PropertyShardingKey         = "__SHARDINGKEY"                  // the order key: messages with the same key keep their order
+	PropertyPriority            = "_SYS_MSG_PRIORITY_"             // set by the sender: a priority from 0 up, which is used as the queue ID
+	PropertyLiteTopic           = "__LITE_TOPIC"                   // set by the sender: name of a sub-topic that has its own queue
+	PropertyForwardQueueID      = "PROPERTY_FORWARD_QUEUE_ID"      // reserved by RocketMQ; MetaQ does not interpret the value
+	PropertyRedirect            = "REDIRECT"                       // reserved by RocketMQ; MetaQ does not interpret the value
+	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH"           // set by the sender: LMQ queues that also get the message, comma-separated
+	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET"       // the message's offset in each queue of PropertyMultiDispatch
+	PropertyTraceContext        = "TRACE_CONTEXT"                  // the trace context that a gRPC producer has sent
+	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"                // set by the sender: delay in seconds; overrides the two timer properties in ms
+	PropertyTimerDelayMs        = "TIMER_DELAY_MS"                 // set by the sender: delay in ms; overrides PropertyTimerDeliverMs
+	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS"               // set by the sender: delivery time in ms since 1970
+	PropertyTimerOutMs          = "TIMER_OUT_MS"                   // delivery time of a delayed message, as computed by the broker
+	PropertyTimerEnqueueMs      = "TIMER_ENQUEUE_MS"               // when the broker began to delay the message, in ms since 1970
+	PropertyTimerDequeueMs      = "TIMER_DEQUEUE_MS"               // when the broker ended the message's delay, in ms since 1970
+	PropertyTimerRollTimes      = "TIMER_ROLL_TIMES"               // how often RocketMQ re-queued a delay too long for its timer wheel
+	PropertyTimerDeleteKey      = "TIMER_DEL_UNIQKEY"              // in RocketMQ's recall marker: topic and ID of the delayed message to cancel
+	PropertyTimerDelayLevel     = "TIMER_DELAY_LEVEL"              // reserved by RocketMQ; MetaQ does not interpret the value
+	PropertyBornHost            = "__BORNHOST"                     // the host name that a gRPC producer has reported
+	PropertyBornTimestamp       = "BORN_TIMESTAMP"                 // the creation time that a gRPC producer has reported, in ms since 1970
+	PropertyDLQOriginTopic      = "DLQ_ORIGIN_TOPIC"               // a dead letter's original topic, as a gRPC producer has reported it
+	PropertyDLQOriginMessageID  = "DLQ_ORIGIN_MESSAGE_ID"          // a dead letter's original message ID, as a gRPC producer has reported it
+	PropertyDLQReason           = "DLQ_REASON"                     // MetaQ only: why the message became a dead letter
+	PropertyDLQTime             = "DLQ_TIME"                       // MetaQ only: when the message became a dead letter, in ms since 1970
+	PropertyDLQClient           = "DLQ_CLIENT"                     // MetaQ only: ID and address of a dead letter's last consumer, if known
+	PropertyDLQAttempts         = "DLQ_ATTEMPTS"                   // MetaQ only: number of failed attempts to consume a dead letter
+	PropertyLastAttempt         = "LAST_ATTEMPT"                   // MetaQ only: true if one more failure makes the message a dead letter
+	PropertyError               = "METAQ_ERROR"                    // MetaQ only: the consumer's error from the last attempt
+	PropertyErrorKind           = "METAQ_ERROR_KIND"               // MetaQ only: category of PropertyError, for grouping dead letters
+	PropertyCRC32               = "__CRC32#"                       // checksum of a record, always the last property
+	PropertyTopicSysFlag        = "__RMQ.TRANSIENT.TOPIC_SYS_FLAG" // the topic's system flags, for the client only; unused by MetaQ
+	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG" // the group's system flags, for the client only; unused by MetaQ
+)
+
+// Properties of an inner batch, which is a batch of messages that RocketMQ stores as a single record (see [FlagInnerBatch]).
+const (
+	// PropertyInnerNum is the property with the number of messages in a batch that is stored as one record.
+	PropertyInnerNum = "INNER_NUM"
+	// PropertyInnerBase is the property with the queue offset of the first message in a batch that is stored as one record.
+	PropertyInnerBase = "INNER_BASE"
 )
 
 // Property returns the value of the named property in a properties string. value aliases props, and is never empty if ok is true.
@@ -137,7 +143,7 @@ func AppendProperty(dst []byte, name, value string) []byte {
 	return AppendPropertyAt(dst, 0, name, value)
 }
 
-// AppendPropertyAt is like [AppendProperty] for a properties string that begins at dst[start].
+// AppendPropertyAt appends one property to encoded properties that begin at dst[start]. In all else it is like [AppendProperty].
 func AppendPropertyAt[V string | []byte](dst []byte, start int, name string, value V) []byte {
 	if len(value) == 0 || name == "" {
 		return dst

@@ -25,9 +25,9 @@ const (
 // Byte offsets, from the start of an encoded record, of the fields that are overwritten after encoding. The offset of the store time
 // varies; see [StoreTimeAt].
 const (
-	RecordQueueIDAt     = 12
-	RecordQueueOffsetAt = 20
-	RecordPositionAt    = 28
+	RecordQueueIDAt     = 12 // byte offset of the field QueueID
+	RecordQueueOffsetAt = 20 // byte offset of the field QueueOffset
+	RecordPositionAt    = 28 // byte offset of the field Position
 )
 
 const (

@@ -44,7 +44,7 @@ func (b *Outbox) Wake() {
 	}
 }
 
-// Sent returns the total numbers of sent messages and of failed attempts.
+// Sent returns the total numbers of sent messages and of failed send attempts.
 func (b *Outbox) Sent() (messages, failures int64) { return b.sent.Load(), b.failedAttempts.Load() }
 
 // Stats returns the size and age of the store's backlog.

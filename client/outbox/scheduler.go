@@ -6,22 +6,22 @@ import (
 )
 
 const (
-	// newMessageCursorLag is how many sequence numbers the scheduler's cursor for new messages (the front cursor) stays behind the newest
+	// newMessageCursorLag is how many sequence numbers the scheduler's cursor for new messages stays behind the newest
 	// message. Messages in that range may still appear, because their transactions may not have committed yet.
 	newMessageCursorLag = 1000
-	// retryScanTimeSlice is how long a sweep (a scan of older messages for retries) may search before new messages are sent again.
+	// retryScanTimeSlice is how long the scan of older messages for retries may search before new messages are sent again.
 	retryScanTimeSlice = 100 * time.Millisecond
-	// retryScanPauseFactor limits the load of sweeps, the scans of older messages for retries. The pause after a sweep is this factor times
-	// the time that the sweep spent without sending anything, but at least a second and at most the maximum backoff.
+	// retryScanPauseFactor limits the load of the scans of older messages for retries. The pause after a scan is this factor times the time
+	// that the scan spent without sending anything, but at least a second and at most the maximum backoff.
 	retryScanPauseFactor = 9
 )
 
 // scheduler chooses the messages of each batch so that a backlog of failing messages does not delay new messages. Like the Java library, it
 // reads the store with two cursors.
 //
-// The front cursor finds new messages. It moves past messages that cannot be sent now, and does not read them again.
+// The cursor for new messages moves past messages that cannot be sent now, and does not read them again.
 //
-// The sweep cursor periodically scans the messages that the front cursor has skipped; one such scan is called a sweep. A sweep retries
+// The second cursor belongs to the retry scan, which periodically reads the messages that the first cursor has skipped. The scan retries
 // failed messages, tests whether failing topics have recovered, and finds messages whose transactions committed late. While both cursors
 // have messages to send, each gets half of the time.
 type scheduler struct {
@@ -32,14 +32,14 @@ type scheduler struct {
 	newMessageCursor int64     // new messages are read after this sequence number; 0 means from the start of the store
 	advanceDue       time.Time // when newMessageCursor is next updated, which queries the store
 
-	// Times of the sweep, the scan of older messages for retries. It may run from scanDue on. While there are new messages to send, it
-	// also waits until scanAllowedAt. scanBegan is when the current sweep started.
+	// Times of the scan of older messages for retries. The scan may run from scanDue on. While there are new messages to send, it
+	// also waits until scanAllowedAt. scanBegan is when the current scan started.
 	scanDue, scanAllowedAt, scanBegan time.Time
 
-	scanEnd       int64         // sequence number at which the current scan for retries (sweep) ends; 0 between sweeps
+	scanEnd       int64         // sequence number at which the current scan for retries ends; 0 between scans
 	scanCursor    int64         // the scan for retries continues after this sequence number
-	windowEnd     int64         // last sequence number that the sweep's latest call of Scanner.Search covered
-	draining      bool          // the sweep's last batch made progress, so the next batch is read up to windowEnd without a new search
+	windowEnd     int64         // last sequence number that the retry scan's latest call of Scanner.Search covered
+	draining      bool          // the retry scan's last batch made progress, so the next batch is read up to windowEnd without a new search
 	fruitlessTime time.Duration // time that the current scan for retries has spent without sending anything
 }
 
@@ -113,8 +113,8 @@ func (s *scheduler) advanceNewMessageCursor(ctx context.Context) error {
 	return nil
 }
 
-// continueRetryScan starts or continues a sweep, the scan of older messages for retries. It returns when it has sent one batch, has
-// searched for retryScanTimeSlice, or has finished the sweep.
+// continueRetryScan starts or continues the scan of older messages for retries. It returns when it has sent one batch, has
+// searched for retryScanTimeSlice, or has finished the scan.
 func (s *scheduler) continueRetryScan(ctx context.Context, start time.Time) (err error) {
 	if s.scanEnd == 0 {
 		end := s.newMessageCursor

@@ -9,8 +9,8 @@ const (
 	// failuresUntilTopicDown is the number of consecutive failed first attempts after which a topic counts as down. Failed retries do not
 	// count, because the messages of a few order keys may fail again and again on a healthy topic.
 	failuresUntilTopicDown = 32
-	// maxFailedRetriesPerScan is the number of consecutive failed retries after which a topic gets no more retries in the current sweep. A
-	// sweep is one scan of the older messages in the store.
+	// maxFailedRetriesPerScan is the number of consecutive failed retries after which a topic gets no more retries in the current scan of
+	// older messages for retries.
 	maxFailedRetriesPerScan = 500
 	// maxUnansweredSendsPerTopic is the number of sends without a response at which the outbox stops sending to their topic.
 	maxUnansweredSendsPerTopic = 500
@@ -20,7 +20,7 @@ const (
 	// slowBatchesUntilTopicSkipped is the number of consecutive slow batches after which a topic is left out of the batches of new
 	// messages. Only the periodic scan for retries then sends the topic's messages.
 	slowBatchesUntilTopicSkipped = 3
-	// maxSlowBatchesPerScan is the number of slow batches after which a topic is skipped for the rest of a scan for retries (a sweep).
+	// maxSlowBatchesPerScan is the number of slow batches after which a topic is skipped for the rest of a scan for retries.
 	maxSlowBatchesPerScan = 10
 	// topicBacklogThreshold is how many messages of one topic a batch must contain for the topic to count as having a backlog.
 	topicBacklogThreshold = 200
@@ -43,15 +43,15 @@ type topicHealth struct {
 	pending          int  // sends that had no response when their batch stopped waiting, and still have none
 	failedFirstTries int  // consecutive messages whose first send attempt failed
 	slowBatches      int  // consecutive batches that timed out after few of this topic's messages, or in which many failed
-	// retryCycleStart is the time at which the topic reached the limit of failed retries for one scan of the store (a sweep), or zero.
-	// While it is set, sweeps retry only the messages that were already due at that time, so that the oldest failed messages cannot use up
-	// every sweep's retries.
+	// retryCycleStart is the time at which the topic reached the limit of failed retries for one scan of the store, or zero.
+	// While it is set, scans retry only the messages that were already due at that time, so that the oldest failed messages cannot use up
+	// every scan's retries.
 	retryCycleStart time.Time
 
-	// The following fields describe the current scan for retries (sweep), and are reset when the sweep ends.
-	confirmedDown bool // a first send attempt failed while the topic was down, so the rest of the sweep skips the topic
+	// The following fields describe the current scan for retries, and are reset when the scan ends.
+	confirmedDown bool // a first send attempt failed while the topic was down, so the rest of the retry scan skips the topic
 	failedRetries int  // consecutive failed retries; one failure reaches the limit if the topic is down or the batch timed out
-	slowInScan    int  // batches of the current sweep that ran out of time after sending few of this topic's messages
+	slowInScan    int  // batches of the current retry scan that ran out of time after sending few of this topic's messages
 }
 
 // sendCounts counts the results of one topic's messages in a batch. If the batch runs out of time, each unanswered send counts as failed,
@@ -171,7 +171,7 @@ func (t *topicHealthTracker) newMessageFilter() (f Filter) {
 	return f
 }
 
-// retryScanFilter returns the filter for the current scan for retries (sweep). It skips the topics that have reached a limit on failed,
+// retryScanFilter returns the filter for the current scan for retries. It skips the topics that have reached a limit on failed,
 // slow or unanswered sends.
 func (t *topicHealthTracker) retryScanFilter() Filter {
 	t.mu.Lock()
@@ -190,21 +190,21 @@ func (t *topicHealthTracker) retryScanFilter() Filter {
 	return f
 }
 
-// resetAfterRetryScan is called when a scan for retries (a sweep) ends; began is the start of that sweep. It resets each topic's per-sweep
-// counters, and forgets the topics without recent failures. It reports whether the sweep skipped a topic for being slow, in which case the
-// next sweep should start at once.
-func (t *topicHealthTracker) resetAfterRetryScan(began time.Time) (sweepAgain bool) {
+// resetAfterRetryScan is called when a scan for retries ends; began is the start of that scan. It resets each topic's per-scan
+// counters, and forgets the topics without recent failures. It reports whether the scan skipped a topic for being slow, in which case the
+// next scan should start at once.
+func (t *topicHealthTracker) resetAfterRetryScan(began time.Time) (scanAgain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
 		if s.pending == 0 && began.Sub(s.lastFailure) > t.forgetAfter {
 			delete(t.states, topic)
 		}
-		sweepAgain = sweepAgain || s.slowInScan >= maxSlowBatchesPerScan
+		scanAgain = scanAgain || s.slowInScan >= maxSlowBatchesPerScan
 		if s.failedRetries < maxFailedRetriesPerScan {
 			s.retryCycleStart = time.Time{}
 		}
 		s.confirmedDown, s.failedRetries, s.slowInScan = false, 0, 0
 	}
-	return sweepAgain
+	return scanAgain
 }

@@ -43,8 +43,9 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 	return first, nil
 }
 
-// Once is like [Store.OnceFor], but ignores the topic: the key 1001 from a topic of orders and the key 1001 from a topic of refunds count
-// as duplicates. Once deletes no expired rows; see [Store.DeleteExpired].
+// Once records in tx that the message with the given key was handled, and reports whether this is the first time. Unlike [Store.OnceFor],
+// it ignores the topic: the key 1001 from a topic of orders and the key 1001 from a topic of refunds count as duplicates. Once deletes no
+// expired rows; see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
 	return s.markMessageDone(ctx, tx, name, &client.Delivery{}, key)
 }

@@ -59,7 +59,7 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	return w, ctx.Err()
 }
 
-// TakeFiltered is [Store.Take] for the messages that pass a filter.
+// TakeFiltered leases and returns at most n sendable messages that pass the filter f. In all else it is like [Store.Take].
 func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) (taken []outbox.Entry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,10 +12,12 @@
 // # Tables
 //
 // The table metaq_outbox has one row for each unsent message; [Table] changes the name. Messages with the same topic and OrderKey form an
-// ordering group, called a lane (see outbox.Lane). The lanes are hashed into 64 partitions, called slots.
+// ordering group, called a lane (see outbox.Lane). The lanes are hashed into 64 partitions; the column slot has the number of a row's
+// partition.
 //
-// The table metaq_outbox_slots has one row for each slot, which records the slot's lease. A process leases the slots of the oldest
-// messages, sends the messages, and releases the slots. Any number of processes can therefore send at once while each lane stays in order.
+// The table metaq_outbox_slots has one row for each partition, which records the partition's lease. A process leases the partitions of the
+// oldest messages, sends the messages, and releases the leases. Any number of processes can therefore send at once while each lane stays in
+// order.
 //
 // [Store.Migrate] creates and upgrades the tables; [Schema] returns the statements for use with your own migration tool.
 //

@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// partitionCount is the number of slots. A slot is a partition of the outbox table that one process at a time leases for sending. The slot
-// of a message is given by the low bits of its ordering group (see outbox.Lane).
+// partitionCount is the number of partitions of the outbox table. One process at a time leases a partition for sending. The partition of a
+// message, which is stored in the column slot, is given by the low bits of its ordering group (see outbox.Lane).
 const partitionCount = 64
 
 // migrationSteps returns all migration statements, in order. New ones may only be appended.

@@ -47,14 +47,14 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	return w, err
 }
 
-// sendablePartitions lists the slots (the leasable partitions of the table) that contain the oldest messages that can be sent now.
+// sendablePartitions lists the table partitions that contain the oldest messages that can be sent now.
 type sendablePartitions struct {
-	partitions []any         // numbers of the table partitions (slots) to lease
+	partitions []any         // numbers of the table partitions to lease
 	first      int64         // sequence number of the oldest sendable message, or math.MaxInt64 if there is none
 	filter     outbox.Filter // the filter with which to read the messages after leasing their partitions
 }
 
-// findSendablePartitions finds the unleased table partitions (slots) that contain the oldest n messages that pass f and can be sent now.
+// findSendablePartitions finds the unleased table partitions that contain the oldest n messages that pass f and can be sent now.
 func (s *Store) findSendablePartitions(ctx context.Context, f outbox.Filter, n int) (sendablePartitions, error) {
 	seen := sendablePartitions{first: math.MaxInt64, filter: f}
 	c, err := s.translateFilter(ctx, f, checkOrderingPerRow)

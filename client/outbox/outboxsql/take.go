@@ -11,15 +11,15 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// maxLeasedPartitions is how many of the table's 64 partitions (slots) one Take leases at most, so that other processes can lease the rest.
+// maxLeasedPartitions is how many of the table's 64 partitions one Take leases at most, so that other processes can lease the rest.
 const maxLeasedPartitions = 16
 
-// Take leases the table partitions (slots) that contain the oldest sendable messages, and returns at most n messages from them.
+// Take leases the table partitions that contain the oldest sendable messages, and returns at most n messages from them.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
 	return s.leaseAndRead(ctx, token, n, lease, func() (sendablePartitions, error) { return s.findPartitionsSkippingUnsendable(ctx, n) })
 }
 
-// TakeFiltered is [Store.Take] for the messages that pass a filter.
+// TakeFiltered leases and returns at most n sendable messages that pass the filter f. In all else it is like [Store.Take].
 func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) ([]outbox.Entry, error) {
 	return s.leaseAndRead(ctx, token, n, lease, func() (sendablePartitions, error) {
 		return s.findSendablePartitions(ctx, f, min(n, 4*maxLeasedPartitions))
@@ -40,7 +40,7 @@ func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease tim
 	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.partitions))+")",
 		append([]any{token, lease.Milliseconds()}, seen.partitions...)...)
 	if err != nil || won == 0 {
-		return nil, err // err is nil if other processes leased all the wanted table partitions (slots) first
+		return nil, err // err is nil if other processes leased all the wanted table partitions first
 	}
 	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
@@ -49,9 +49,9 @@ func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease tim
 	return entries, nil
 }
 
-// readLeased returns at most n messages from the table partitions (slots) that are leased with token. The messages are read after the lease
-// is taken, because the previous owner of a slot may have sent some in the meantime. The slot numbers are fetched by a separate query: with
-// a subquery, PostgreSQL expects few rows and sorts the whole backlog.
+// readLeased returns at most n messages from the table partitions that are leased with token. The messages are read after the lease
+// is taken, because the previous owner of a partition may have sent some in the meantime. The partition numbers are fetched by a separate
+// query: with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
 func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Filter) ([]outbox.Entry, error) {
 	var slots []any
 	err := s.queryCommitted(ctx, func(scan func(...any) error) error {
@@ -70,7 +70,7 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	return s.readEntries(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.group+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// releasePartitionLeases ends the lease on the table partitions (slots) that are leased with token. It returns the argument err if that is
+// releasePartitionLeases ends the lease on the table partitions that are leased with token. It returns the argument err if that is
 // not nil, and otherwise the error of its own statement.
 func (s *Store) releasePartitionLeases(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
