@@ -47,7 +47,7 @@ func program(line ...string) func(*testing.T, *server) client {
 
 var (
 	newJava    = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
-	librdkafka = kind{name: "confluent-kafka", start: program(installed("python/bin/python"), "python/driver.py")}
+	librdkafka = kind{name: "confluent-kafka", start: program(installed("python/bin/python"), "python/confluent_driver.py")}
 	kinds      = []kind{
 		{name: "franz-go", start: startFranz, idempotent: true, findsEnd: true},
 		newJava,
