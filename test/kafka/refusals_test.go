@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +39,7 @@ func certificate(t *testing.T) (certFile, keyFile string) {
 // signIn returns a client's settings for SASL.
 func signIn(k kind, protocol, mechanism, password, certFile string) []string {
 	settings := []string{"security.protocol=" + protocol, "sasl.mechanism=" + mechanism}
-	if k.name == librdkafka.name {
+	if k.name != newJava.name {
 		return append(settings, "sasl.username="+user, "sasl.password="+password, "ssl.ca.location="+certFile)
 	}
 	module := "scram.ScramLoginModule"
@@ -63,12 +64,26 @@ func TestSecurity(t *testing.T) {
 	asAdmin(t, "access", "key", "create", user, "--secret-stdin")
 	asAdmin(t, "topic", "create", "foreign")
 
-	for _, k := range []kind{newJava, librdkafka} {
+	// After version 0 of the handshake, the only one of kafka-python, a wrong secret just ends the connection.
+	clients := []struct {
+		name                      string
+		kind                      kind
+		settings                  []string
+		wrongSecret, missingRight string // patterns of errors
+	}{
+		{newJava.name, newJava, nil, "SaslAuthenticationException", "AuthorizationException"},
+		{librdkafka.name, librdkafka, nil, "_AUTHENTICATION", "AUTHORIZATION_FAILED"},
+		{saramaKind.name, saramaKind, nil, "SASL Authentication failed", "not authorized"},
+		{saramaKind.name + "-handshake-0", saramaKind, []string{firstHandshake}, "EOF$", "not authorized"},
+		{kafkaPython.name, kafkaPython, nil, "NoBrokersAvailable", "AuthorizationFailedError"},
+	}
+	for _, tested := range clients {
+		k := tested.kind
 		c := k.start(t, server)
 		run := func(name string, settings []string, scenario func(*scene)) {
-			t.Run(k.name+"/"+name, func(t *testing.T) {
+			t.Run(tested.name+"/"+name, func(t *testing.T) {
 				s := newScene(t, server, k, c)
-				s.topic, s.partitions, s.settings = "shop-"+strings.ReplaceAll(s.topic, ".", "-"), 1, settings
+				s.topic, s.partitions, s.settings = "shop-"+strings.ReplaceAll(s.topic, ".", "-"), 1, slices.Concat(settings, tested.settings)
 				asAdmin(t, "topic", "create", s.topic, "--queues", "1")
 				scenario(s)
 			})
@@ -77,17 +92,21 @@ func TestSecurity(t *testing.T) {
 			for _, protocol := range []string{"SASL_PLAINTEXT", "SASL_SSL"} {
 				run(mechanism+"/"+protocol, signIn(k, protocol, mechanism, secret, certFile), func(s *scene) {
 					want := s.numbered(0, wave)
-					s.do("produce", nil, texts(want)...)
+					s.produce(want)
 					s.settings = append(s.settings, "group.id="+s.topic)
 					s.requireSame(want, untimed(s.read([]int64{wave})), true)
 				})
 			}
 			run(mechanism+"/wrong", signIn(k, "SASL_SSL", mechanism, "wrong", certFile), func(s *scene) {
-				s.requireRefusal("SaslAuthenticationException|_AUTHENTICATION", "produce", nil, texts(s.numbered(0, 1))...)
+				s.requireRefusal(tested.wrongSecret, "produce", nil, texts(s.numbered(0, 1))...)
 			})
 		}
 		unauthorized := func(s *scene) {
-			s.requireRefusal("AuthorizationException|AUTHORIZATION_FAILED", "produce", nil, texts(s.numbered(0, 1))...)
+			if k.name == kafkaPython.name { // its producer ignores any error in the metadata of its only topic, and times out
+				s.requireRefusal(tested.missingRight, "create", nil, "1")
+				return
+			}
+			s.requireRefusal(tested.missingRight, "produce", nil, texts(s.numbered(0, 1))...)
 		}
 		run("anonymous", nil, unauthorized)
 		run("foreign", signIn(k, "SASL_SSL", "PLAIN", secret, certFile), func(s *scene) {

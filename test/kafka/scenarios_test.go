@@ -18,8 +18,11 @@ import (
 // wave is how many records a step writes to each partition.
 const wave = 50
 
-// nullHeader is a feature that only a part of a scenario needs.
-const nullHeader = "writing a null header"
+// These are features that only a part of a scenario needs.
+const (
+	nullHeader = "writing a null header"
+	nullRecord = "writing a record with a null key and a null value"
+)
 
 // consumerProtocol begins the names of the scenarios with the group protocol of KIP-848. A client that lacks it has none of them.
 const consumerProtocol = "consumer-protocol"
@@ -37,25 +40,35 @@ type kind struct {
 	name       string
 	start      func(*testing.T, *server) client
 	lacks      []string // the scenarios for which it has no feature
+	assignor   string   // of its groups, if it cannot use the one that a scenario asks for
 	idempotent bool
 	findsEnd   bool // for a time after all records it gives the end offset, not -1
+	givesUp    bool // by default its producer does not outlast an election
 }
 
 func program(line ...string) func(*testing.T, *server) client {
 	return func(t *testing.T, s *server) client { return startDriver(t, s, line...) }
 }
 
+func python(script string) func(*testing.T, *server) client {
+	return program(installed("python/bin/python"), "-B", "python/"+script)
+}
+
 var (
-	newJava    = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
-	librdkafka = kind{name: "confluent-kafka", start: program(installed("python/bin/python"), "python/confluent_driver.py")}
-	kinds      = []kind{
+	newJava     = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
+	librdkafka  = kind{name: "confluent-kafka", start: python("confluent_driver.py")}
+	saramaKind  = kind{name: "sarama", start: startSarama, lacks: []string{consumerProtocol}, givesUp: true}
+	kafkaPython = kind{name: "kafka-python", start: python("kafka_python_driver.py"), lacks: []string{"cooperative", "hold-cooperative", "static", nullHeader, nullRecord, consumerProtocol}, givesUp: true}
+	kinds       = []kind{
 		{name: "franz-go", start: startFranz, idempotent: true, findsEnd: true},
 		newJava,
 		{name: "java-2.8", start: program(java("java-2.8", "Driver")...), lacks: []string{consumerProtocol}},
 		{name: "spring", start: program(java("spring", "SpringDriver")...), idempotent: true},
 		librdkafka,
 		{name: "kcat", start: startKcat, lacks: []string{"create", "exact", consumerProtocol}},
-		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader, consumerProtocol}, findsEnd: true},
+		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader, consumerProtocol}, assignor: "RoundRobinAssigner", findsEnd: true},
+		saramaKind,
+		kafkaPython,
 	}
 )
 
@@ -90,9 +103,7 @@ func TestClients(t *testing.T) {
 	})
 	t.Run("kills", func(t *testing.T) {
 		longOnly(t)
-		s := startMetaQ(t, 3, nil)
-		runClients(t, s)
-		t.Logf("%d kills, %d of the controller", s.kills, s.controller)
+		runClients(t, startMetaQ(t, 3, nil))
 	})
 }
 
@@ -100,6 +111,9 @@ func runClients(t *testing.T, s *server) {
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			c := k.start(t, s)
+			if kills, controller := s.kills, s.controller; s.faulty() {
+				t.Cleanup(func() { t.Logf("%d kills, %d of the controller", s.kills-kills, s.controller-controller) })
+			}
 			for name, scenario := range scenarios {
 				lacks := slices.ContainsFunc(k.lacks, func(feature string) bool { return strings.HasPrefix(name, feature) })
 				if !lacks && (s.nodes != nil || !strings.Contains(name, "hold")) { // Apache Kafka cannot hold a group
@@ -150,13 +164,22 @@ func (s *scene) requireSame(want, got []record, exact bool) {
 	require.Equal(s, texts(want), texts(got))
 }
 
+// produce writes records with the client under test.
+func (s *scene) produce(records []record, settings ...string) {
+	s.Helper()
+	if s.givesUp && s.server.faulty() {
+		settings = append(settings, "retries=600") // 100 ms apart
+	}
+	s.do("produce", settings, texts(records)...)
+}
+
 func roundTrip(s *scene, setting string) {
 	s.prepare(3)
 	want := s.numbered(0, wave)
 	if strings.HasPrefix(setting, "acks") {
 		s.server.killLeader(s.T)
 	}
-	s.do("produce", []string{setting}, texts(want)...)
+	s.produce(want, setting)
 	if setting == "acks=0" && s.server.faulty() { // nothing is promised
 		require.Subset(s, contents(want), contents(untimed(s.read(s.awaitEnds(0)))))
 		return
@@ -177,7 +200,6 @@ func exactRecords(s *scene) {
 		{key: binary, value: binary},
 		{key: []byte("two words"), value: nil},
 		{key: text, value: empty},
-		{key: nil, value: nil},
 		{key: text, value: bytes.Repeat(binary, 1000)},
 		{value: text, headers: []header{{"z", text}, {"again", text}, {"again", binary}, {"again", text}, {"a", text}}},
 		{value: text, headers: []header{{"empty", empty}, {"binary", binary}}},
@@ -187,12 +209,15 @@ func exactRecords(s *scene) {
 	if !slices.Contains(s.lacks, nullHeader) {
 		want = append(want, record{value: text, headers: []header{{"null", nil}}})
 	}
+	if !slices.Contains(s.lacks, nullRecord) {
+		want = append(want, record{key: nil, value: nil})
+	}
 	now := time.Now().UnixMilli()
 	for i := range want {
 		want[i].offset, want[i].timestamp = int64(i), now-int64(i%3)*3_600_001
 	}
 	want[1].timestamp = 1
-	s.do("produce", nil, texts(want)...)
+	s.produce(want)
 	s.requireSame(want, s.read(s.awaitEnds(len(want))), s.idempotent)
 }
 
@@ -308,9 +333,9 @@ func hold(s *scene, assignor []string) {
 	second := s.consume(settings...)
 	s.server.killLeader(s.T)
 	s.until(func() error {
-		state, members, err := s.describeGroup(slices.Equal(assignor, uniform))
-		if err == nil && (state != "Stable" || members != 2) {
-			err = fmt.Errorf("the group is %s with %d members", state, members)
+		g, err := s.describeGroup()
+		if err == nil && (g.state != "Stable" || g.members != 2) {
+			err = fmt.Errorf("the group is %+v", g)
 		}
 		return err
 	}, first, second)
@@ -324,14 +349,4 @@ func hold(s *scene, assignor []string) {
 	all := untimed(append(first.sorted(), second.sorted()...))
 	slices.SortFunc(all, func(a, b record) int { return int(a.partition-b.partition)*s.written + int(a.offset-b.offset) })
 	s.requireSame(s.numbered(0, s.written), all, false)
-}
-
-// describeGroup returns the state and the size of the scene's group. Each protocol has its own request for that.
-func (s *scene) describeGroup(ofConsumerProtocol bool) (state string, members int, err error) {
-	if ofConsumerProtocol {
-		described, err := s.server.admin.DescribeConsumerGroups(s.Context(), s.topic)
-		return described[s.topic].State, len(described[s.topic].Members), err
-	}
-	described, err := s.server.admin.DescribeGroups(s.Context(), s.topic)
-	return described[s.topic].State, len(described[s.topic].Members), err
 }

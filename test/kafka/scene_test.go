@@ -3,6 +3,7 @@
 package kafka_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +140,8 @@ func (s *scene) read(ends []int64) []record {
 
 // A consumer has what a running call has reported.
 type consumer struct {
-	close func()
+	settings []string
+	close    func()
 
 	mu      sync.Mutex
 	owned   map[string]bool
@@ -149,7 +151,7 @@ type consumer struct {
 }
 
 func (s *scene) consume(settings ...string) *consumer {
-	m := &consumer{owned: map[string]bool{}}
+	m := &consumer{settings: settings, owned: map[string]bool{}}
 	ctx, cancel := context.WithCancel(s.Context())
 	done := make(chan struct{})
 	var err error
@@ -213,7 +215,7 @@ func (s *scene) until(check func() error, consumers ...*consumer) {
 	require.NoError(s, ended)
 }
 
-// awaitShares waits until each partition has one owner, and all members own equally many.
+// awaitShares waits until each partition has one owner, and all members own equally many. It then checks the protocol of their group.
 func (s *scene) awaitShares(members ...*consumer) {
 	s.Helper()
 	s.until(func() error {
@@ -229,6 +231,42 @@ func (s *scene) awaitShares(members ...*consumer) {
 		}
 		return nil
 	}, members...)
+	s.requireProtocol(members...)
+}
+
+// requireProtocol expects the protocol and the assignor that the members have asked for, because a client may silently fall back to others.
+func (s *scene) requireProtocol(members ...*consumer) {
+	s.Helper()
+	asked := map[string]string{}
+	for _, setting := range members[0].settings {
+		name, value, _ := strings.Cut(setting, "=")
+		asked[name] = value
+	}
+	var g groupState
+	s.until(func() (err error) {
+		if g, err = s.describeGroup(); err == nil && g.state != "Stable" { // only then a classic group names its assignor
+			err = fmt.Errorf("the group is %+v", g)
+		}
+		return err
+	}, members...)
+	require.Equal(s, cmp.Or(asked["group.protocol"], "classic"), g.protocol)
+	require.Equal(s, cmp.Or(s.assignor, asked["partition.assignment.strategy"], asked["group.remote.assignor"], "uniform"), g.assignor)
+}
+
+type groupState struct {
+	protocol, assignor, state string
+	members                   int
+}
+
+// describeGroup describes the scene's group. Each protocol has its own request for that, which does not find the groups of the other.
+func (s *scene) describeGroup() (groupState, error) {
+	described, err := s.server.admin.DescribeConsumerGroups(s.Context(), s.topic)
+	if g := described[s.topic]; err != nil || !errors.Is(g.Err, kerr.GroupIDNotFound) {
+		return groupState{"consumer", g.AssignorName, g.State, len(g.Members)}, errors.Join(err, g.Err)
+	}
+	classic, err := s.server.admin.DescribeGroups(s.Context(), s.topic)
+	g := classic[s.topic]
+	return groupState{"classic", g.Protocol, g.State, len(g.Members)}, errors.Join(err, g.Err)
 }
 
 // feed writes records, and waits until the group has committed them. The group has the name of the topic.
@@ -241,10 +279,14 @@ func (s *scene) feed(members ...*consumer) {
 func (s *scene) awaitCommits(members ...*consumer) {
 	s.Helper()
 	s.until(func() error {
+		received := 0
+		for _, m := range members {
+			received += len(m.records)
+		}
 		committed, err := s.server.admin.FetchOffsets(s.Context(), s.topic)
 		for p := range int32(s.partitions) {
 			if at := committed[s.topic][p].At; err == nil && at != int64(s.written) {
-				err = fmt.Errorf("partition %d is committed at %d, not %d", p, at, s.written)
+				err = fmt.Errorf("partition %d is committed at %d, not %d; the members have %d records", p, at, s.written, received)
 			}
 		}
 		return err

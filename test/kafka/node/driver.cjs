@@ -6,10 +6,18 @@ const { createInterface } = require('node:readline');
 const { CompressionTypes, Kafka } = require('kafkajs');
 const Runner = require('kafkajs/src/consumer/runner');
 
-// If a consumer stops while it replaces its fetchers, the new ones get empty results for ever and block the process. An error ends them.
 const { fetch } = Runner.prototype;
-Runner.prototype.fetch = function (node) {
-  return this.running ? fetch.call(this, node) : Promise.reject(new Error('the consumer has stopped'));
+Runner.prototype.fetch = async function (node) {
+  // If a consumer stops while it replaces its fetchers, the new ones get empty results for ever and block the process. An error ends them.
+  if (!this.running) {
+    throw new Error('the consumer has stopped');
+  }
+  const batches = await fetch.call(this, node);
+  // KafkaJS repeats a commit that a dead coordinator has missed only after further records, but the scenarios first wait for the commit.
+  if (batches.every((batch) => batch.isEmpty())) {
+    await this.autoCommitOffsets();
+  }
+  return batches;
 };
 
 // The default logger writes to the output, which belongs to the answers.
