@@ -5,9 +5,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * Chooses the rows of each batch with two cursors, as the Go package outbox does. The front cursor moves past rows that cannot leave, and does not
- * read them again. The sweep walks over those rows now and then: it retries them, probes topics that are down, and finds rows that were committed
- * late. While both cursors have work, each gets half of a thread's time. Times are of System.nanoTime.
+ * Chooses the rows of each batch with two cursors, as the Go package outbox does. The front cursor reads new messages. It moves past rows that cannot
+ * be sent, and does not read them again. The sweep, which the manual calls the retry scan, reads those rows periodically: it retries them, probes topics
+ * that are down, and finds rows that were committed late. While both cursors have work, each gets half of a thread's time. Times are of System.nanoTime.
  */
 final class Scheduler {
     private static final int MARGIN = 1000; // the front cursor stays before the newest numbers, whose transactions may be open
