@@ -21,7 +21,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
-		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups",
+		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 	}
 	ci, err := os.ReadFile("../../.ci/run")
 	require.NoError(t, err)
