@@ -10,7 +10,7 @@ import (
 
 // idSource has the layout of package message's source of IDs, which draws its random part before a test can fix the random numbers.
 //
-//go:linkname idSource github.com/metaqio/metaq/message.processKeys
+//go:linkname idSource github.com/metaqio/metaq/message.globalKeyGenerator
 var idSource *struct {
 	_    uint64
 	_    uintptr
