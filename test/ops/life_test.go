@@ -18,6 +18,7 @@ import (
 )
 
 func TestStartAndStop(t *testing.T) {
+	t.Setenv("NAMESRV_ADDR", "") // the server would first log that it ignores the variable
 	dir := t.TempDir()
 	s := start(t, dir)
 	require.Equal(t, s.node.PID(), s.pid)
