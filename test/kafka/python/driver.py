@@ -3,6 +3,7 @@
 import os
 import sys
 import threading
+import traceback
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
@@ -60,6 +61,7 @@ class Call:
         try:
             self.say("ok", getattr(self, verb)())
         except Exception as error:  # noqa: BLE001 - the test judges it
+            traceback.print_exc()
             self.say("error", repr(error))
 
     @classmethod

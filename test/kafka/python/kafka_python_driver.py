@@ -8,10 +8,23 @@ from typing import Any
 from driver import Call, Record
 from kafka import ConsumerRebalanceListener, KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition  # type: ignore[import-untyped]
 from kafka.admin import NewTopic  # type: ignore[import-untyped]
+from kafka.conn import BrokerConnection  # type: ignore[import-untyped]
 from kafka.coordinator.assignors.range import RangePartitionAssignor  # type: ignore[import-untyped]
+from kafka.errors import NodeNotReadyError  # type: ignore[import-untyped]
 
 NAMES = {"sasl.username": "sasl_plain_username", "sasl.password": "sasl_plain_password", "ssl.ca.location": "ssl_cafile"}
 VALUES = {"range": [RangePartitionAssignor]}
+CHECK_VERSION = BrokerConnection.check_version
+
+
+def check_version(connection: BrokerConnection, **options: object) -> object:
+    """Has the client try another node if one dies while it is asked for its version. Release 2.0.2 then selects on the closed socket."""
+    try:
+        return CHECK_VERSION(connection, **options)
+    except ValueError as error:
+        if connection.disconnected():
+            raise NodeNotReadyError from error
+        raise
 
 
 class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # the library has no types
@@ -55,4 +68,5 @@ class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # 
 
 if __name__ == "__main__":
     logging.basicConfig(format="%(asctime)s %(threadName)s %(name)s: %(message)s")
+    BrokerConnection.check_version = check_version
     KafkaPythonCall.serve()
