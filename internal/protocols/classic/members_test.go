@@ -134,6 +134,33 @@ func TestAReplacedConnectionGetsNoMessageOfAnotherSubgroup(t *testing.T) {
 	})
 }
 
+// Until a subgroup commits behind such a message, the group has lag, and a new leader delivers the message to that subgroup too.
+func TestASubgroupLearnsAtOnceThatAnotherHasConsumedItsMessage(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.topic("T", nil)
+		members := []*rawClient{c.raw(c.leader()).join("a", "*"), c.raw(c.leader()).join("b", "x")}
+		first, second := members[0].later(longPoll()), members[1].later(longPoll())
+		synctest.Wait()
+		send := sendOf("T", "wanted by both")
+		send.Ext.Set("i", "TAGS\x01x\x02")
+		members[0].succeeds(members[0].later(send))
+		consumer, waiting := members[0], second
+		select {
+		case <-first:
+		case <-second:
+			consumer, waiting = members[1], first
+		}
+
+		committed := time.Now()
+		consumer.ok(protocol.ReqUpdateConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "commitOffset", "1")
+		answer := <-waiting
+		require.Less(t, time.Since(committed), time.Second, "on the virtual clock")
+		require.EqualValues(t, protocol.RespPullRetryImmediately, answer.Code)
+		next, _ := answer.Ext.Get("nextBeginOffset")
+		require.Equal(t, "1", string(next))
+	})
+}
+
 func TestAReplacedConnectionOfABroadcastMemberDoesNotUseTheGroupsOffset(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		join := func(n *testNode) *rawClient {

@@ -75,6 +75,8 @@ type pull struct {
 	share   *share      // nil: no other subgroup has to be minded
 	denied  bool        // another client has the lock of the queue
 	locked  bool        // it has the lock of the queue; only known with a share
+
+	skippedConsumed bool // the scan has skipped a message that another subgroup has consumed
 }
 
 // resolve looks up the group and the queue of a pull, and refuses it if either may not be read.

@@ -138,6 +138,7 @@ func (q *pull) claim(off message.QueueOffset, props []byte) match.Verdict {
 			continue
 		}
 		if off < h.done {
+			q.skippedConsumed = true
 			return match.Skip
 		}
 		if c := r.reader(h.Name); c != nil && h.Members > 0 && (h.first || c.at() > off) && (h.awaited.IsZero() || time.Since(h.awaited) < clients.SharePatience) {
