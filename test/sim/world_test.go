@@ -114,7 +114,7 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 	if w.large {
 		go collectMuchGarbage()
 	} else {
-		go collectGarbage(30 * time.Second / time.Duration(1+w.wanted/4))
+		go collectGarbage(10 * time.Second / time.Duration(1+w.wanted/4)) // six nodes that fill their logs allocate 200 MB in a second
 	}
 	for _, m := range w.nodes {
 		time.AfterFunc(w.between(0, time.Second), m.start)
