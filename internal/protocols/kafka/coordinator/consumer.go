@@ -124,7 +124,7 @@ func (g *group) findConsumer(r *BeatRequest) (*member, error) {
 	switch {
 	case g.c.life.Err() != nil:
 		return nil, code.NotCoordinator
-	case r.Epoch == AwayEpoch && r.InstanceID == "" && (m == nil || m.InstanceID == ""): // franz-go's static members do not name their instance here
+	case r.Epoch == AwayEpoch && r.InstanceID == "" && (m == nil || m.InstanceID == ""): // the static members of franz-go 1.22.3 do not name their instance here
 		return nil, refuse(code.InvalidRequest, "only a static member can leave with the epoch %d", AwayEpoch)
 	case g.consumers == nil && len(g.members) > 0:
 		return nil, refuse(code.GroupIDNotFound, "the group has members of the classic protocol: stop them all before you set group.protocol=consumer")
