@@ -1,11 +1,13 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -160,7 +162,7 @@ func (c *call) serve() ([]byte, error) {
 	case key == kmsg.ApiVersions && !offered: // the client asks again with a version from the list
 		response := kmsg.NewPtrApiVersionsResponse()
 		response.ErrorCode, response.ApiKeys = int16(code.UnsupportedVersion), versions()
-		return c.encode(correlation, response), nil
+		return c.encode(correlation, response)
 	case !listed && unlisted[key] == nil:
 		return nil, frontend.BadRequest(fmt.Errorf("the request %s (%d) is none that clients send to a broker", key.Name(), key))
 	case version < 0 || version > request.MaxVersion() || key == kmsg.Produce && !offered: // only wire reads such a large frame safely
@@ -186,7 +188,8 @@ func (c *call) serve() ([]byte, error) {
 	if c.silent {
 		return nil, c.closing
 	}
-	return c.encode(correlation, response), c.closing
+	out, err := c.encode(correlation, response)
+	return out, cmp.Or(err, c.closing)
 }
 
 func (c *call) decode(request kmsg.Request, in *wire) error {
@@ -197,18 +200,29 @@ func (c *call) decode(request kmsg.Request, in *wire) error {
 	if produce, ok := request.(*kmsg.ProduceRequest); ok {
 		return in.produceRequest(produce, c.memory)
 	}
-	return request.ReadFrom(in.rest)
+	if err := request.ReadFrom(in.rest); err != nil {
+		return err
+	}
+	// Only the encoder checks the length of strings. A longer one that is kept, such as a member's name, would break the responses to other clients.
+	if in.flexible && len(in.rest) > math.MaxInt16 && request.AppendTo(make([]byte, 0, len(in.rest))) == nil {
+		return errLongString
+	}
+	return nil
 }
 
-func (c *call) encode(correlation int32, response kmsg.Response) []byte {
+var errLongString = errors.New("a string has more than 32,767 bytes, which is the limit of Kafka's protocol")
+
+func (c *call) encode(correlation int32, response kmsg.Response) ([]byte, error) {
 	out := binary.BigEndian.AppendUint32(c.buffers.Take(256 + c.sizeHint)[:4], uint32(correlation))
 	if response.IsFlexible() && kmsg.Key(response.Key()) != kmsg.ApiVersions {
 		out = append(out, 0) // no tagged fields
 	}
-	out = response.AppendTo(out)
+	if out = response.AppendTo(out); out == nil {
+		return nil, frontend.BadRequest(fmt.Errorf("write the response %s: %w", kmsg.NameForKey(response.Key()), errLongString))
+	}
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 	c.memory.Add(int64(len(out)))
-	return out
+	return out, nil
 }
 
 // reserve takes the memory for so many elements of a response, which a short request may ask for again and again.

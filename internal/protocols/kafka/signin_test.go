@@ -198,6 +198,7 @@ func TestABareTokenHasALimitAlsoWithoutKeys(t *testing.T) {
 // Each case has its own server, because the log shows a message only once in ten seconds.
 func TestTheLogHasTheCauseOfARefusedSignInOrAClosedConnection(t *testing.T) {
 	t.Parallel()
+	long := "\x81\x80\x02" + strings.Repeat("x", 1<<15) // a compact string
 	const mistake = "a-mistyped-secret"
 	plain := func(token string) func(conn) {
 		return func(c conn) {
@@ -237,9 +238,13 @@ func TestTheLogHasTheCauseOfARefusedSignInOrAClosedConnection(t *testing.T) {
 			require.Zero(c.t, c.handshake(0, "PLAIN"))
 			frame(withSize(strings.Repeat("x", 100_000))[:100])(c)
 		},
-		"has 16777216 bytes, the limit is 8388608":      frame([]byte("\x01\x00\x00\x00\x00\x03")),
-		"the head of a request is cut off":              frame(withSize("\x00\x03\x00")),
-		"Vote (52) is none that clients send":           frame(withSize("\x00\x34\x00\x00\x00\x00\x00\x01\x00\x00")),
+		"has 16777216 bytes, the limit is 8388608": frame([]byte("\x01\x00\x00\x00\x00\x03")),
+		"the head of a request is cut off":         frame(withSize("\x00\x03\x00")),
+		"Vote (52) is none that clients send":      frame(withSize("\x00\x34\x00\x00\x00\x00\x00\x01\x00\x00")),
+		// DeleteGroups 2 with one long name, and Produce 9 with one long topic name and no partitions.
+		"read the request DeleteGroups: a string has more than 32,767 bytes": frame(withSize("\x00\x2a\x00\x02\x00\x00\x00\x01\x00\x00\x00\x02" + long + "\x00")),
+		"write the response Produce: a string has more than 32,767 bytes": frame(withSize(
+			"\x00\x00\x00\x09\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01\x00\x00\x00\x01\x02" + long + "\x01\x00\x00")),
 		"version 99 of the request Metadata is unknown": frame(withSize("\x00\x03\x00\x63\x00\x00\x00\x01\x00\x00")),
 		"read the request Metadata":                     frame(withSize("\x00\x03\x00\x01\x00\x00\x00\x01\x00\x00\x00")),
 		"a send without acknowledgement was refused": func(c conn) {
