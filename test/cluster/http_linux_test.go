@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/metaqio/metaq/message"
 )
 
 // httpOnce is the sender that uses the HTTP API. It sends each message once.
@@ -44,6 +46,8 @@ type apiMessage struct {
 	Body     string `json:"body"`
 	Attempts int    `json:"attempts"`
 	Receipt  string `json:"receipt"`
+
+	Properties map[string]string `json:"properties"`
 }
 
 func (m apiMessage) place() place { return place{queue{m.Shard, m.Queue}, m.Offset} }
@@ -192,7 +196,8 @@ func (l *load) consumeByHTTP(c *apiClient, n *node) {
 		for _, m := range got {
 			l.mu.Lock()
 			l.consumed["http"][m.Body] = true
-			if m.Attempts == 0 { // a retry has its place in another topic
+			// A redelivery has its offset in a retry topic. It counts no attempt if a stopping node has released the message.
+			if m.Properties[message.PropertyOriginGroup] == "" {
 				l.promise(m.place(), m.Body)
 			}
 			l.mu.Unlock()
