@@ -74,11 +74,6 @@ var differences = []difference{
 		cases:  []pattern{{line: `.*ErrorCode: 40 -> (0|36)`, request: `\[segment.bytes( again)?\].Value=1 `, diverges: true}},
 	},
 	{
-		text:   "The answers for a topic that DeleteTopics names twice may have another order.",
-		reason: "Kafka promises no order.",
-		cases:  []pattern{{line: `DeleteTopics v6 .*ErrorCode: (0 -> 42|42 -> 0)`, request: `TopicNames=\[(a a|b b|c c)\]`}},
-	},
-	{
 		text:   "CreateTopics that only validates returns no topic ID.",
 		reason: "No topic gets the ID that Kafka returns.",
 		cases:  []pattern{{line: `CreateTopics .*TopicID: \[.*\] -> none`, request: `ValidateOnly=true`}},
