@@ -161,7 +161,7 @@ func (d *DataDir) Raise(format int) error {
 			return fmt.Errorf("raise data folder %s from format %d to %d: %w", d.Path, d.Node.Format, format, errors.Join(err, again))
 		}
 	}
-	d.Node = n
+	d.Node.Format, d.Node.Needs = n.Format, n.Needs // the other fields are read without the lock
 	return nil
 }
 
