@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"encoding/binary"
 	"io"
 	"strconv"
 	"strings"
@@ -90,9 +91,12 @@ var gunzipBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 func gunzip(plain *bytes.Buffer, body []byte, limit int) error {
 	plain.Reset()
 	r, err := gzip.NewReader(bytes.NewReader(body))
-	if err == nil {
-		_, err = plain.ReadFrom(io.LimitReader(r, int64(limit)))
+	if err != nil {
+		return err
 	}
+	declared := int64(binary.LittleEndian.Uint32(body[len(body)-4:])) // gzip ends with the size; growing in steps would allocate four times as much
+	plain.Grow(int(min(declared, int64(limit))) + bytes.MinRead)
+	_, err = plain.ReadFrom(io.LimitReader(r, int64(limit)))
 	return err
 }
 
