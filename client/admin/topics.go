@@ -140,7 +140,8 @@ func (c *Client) fetchTopicConfig(ctx context.Context, addr, topic string) (*pro
 }
 
 // PutTopic creates or updates a topic on the broker config.Broker, or on all brokers if that field is empty. Only the attributes in config
-// are sent; an empty value removes the attribute. A MetaQ cluster creates an ordered topic that has one queue on a single shard only.
+// are sent; an empty value removes the attribute. In a MetaQ cluster, each shard appears as a broker. If the topic is ordered and has
+// only one queue, the cluster creates it on one shard instead of all.
 func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) error {
 	brokers, err := c.namedOrAllBrokers(ctx, config.Broker)
 	if err != nil {
