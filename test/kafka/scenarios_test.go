@@ -111,7 +111,8 @@ func runClients(t *testing.T, s *server) {
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			c := k.start(t, s)
-			if kills, controller := s.kills, s.controller; s.faulty() {
+			if s.faulty() {
+				kills, controller := s.kills, s.controller
 				t.Cleanup(func() { t.Logf("%d kills, %d of the controller", s.kills-kills, s.controller-controller) })
 			}
 			for name, scenario := range scenarios {

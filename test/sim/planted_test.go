@@ -46,10 +46,11 @@ var plantedFaults = []plantedFault{
 	{"a spooled message is dropped", "stored", "", "broker/transfer/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
 	{"a retry is stored twice", "duplicate", "push,calm", "broker/delivery/retries/retries.go", "return s.retry(ctx, r, &g, &retry, &rec)", "if PLANTED { s.retry(ctx, r, &g, &retry, &rec) }; return s.retry(ctx, r, &g, &retry, &rec)"},
 	{"a Kafka member resumes before its commit", "duplicate", "Kafka group,calm", "protocols/kafka/offsetfetch.go", "if o.LeaderEpoch != nil {", "if PLANTED && p.Offset > 0 { p.Offset-- }; if o.LeaderEpoch != nil {"},
-	{"a Kafka commit passes a message", "delivered|handled in order", "Kafka group", "protocols/kafka/offsets.go", "s := p.shards[at.shard]", "if PLANTED { o.Offset++ }; s := p.shards[at.shard]"},
+	// A commit beyond the end of its partition makes the next member start over, which repeats messages.
+	{"a Kafka commit passes a message", "delivered|handled in order|duplicate", "Kafka group", "protocols/kafka/offsets.go", "s := p.shards[at.shard]", "if PLANTED { o.Offset++ }; s := p.shards[at.shard]"},
 	{"only the leader of a Kafka group gets partitions", "delivered", "Kafka group", "protocols/kafka/coordinator/sync.go", "if !g.emptied {", "if !g.emptied && (m.ID == g.leader || !PLANTED) {"},
 	{"a repeated Kafka batch is stored again", "stored once|export", "Kafka send,loss", "storage/view/producer/view.go", "return Duplicate, r.batches[i].offset", "if PLANTED { return Next, 0 }; return Duplicate, r.batches[i].offset"},
-	{"retention does not wait for the archive", "stored|offsets|poll skip", "archive", "broker/lifecycle/archiving/waiting.go", "if first >= before {", "if first >= before || PLANTED {"},
+	{"retention does not wait for the archive", "stored|offsets|poll skip|backup", "archive", "broker/lifecycle/archiving/waiting.go", "if first >= before {", "if first >= before || PLANTED {"},
 	{"a retained topic loses a queue", anyRule, "long retention", "storage/view/queue/retain.go", "if len(c.entries) > 0 {", "if len(c.entries) > 0 && (id > 0 || !PLANTED) {"},
 	{"a failed upload is recorded", "archive", "archive", "broker/lifecycle/archiving/upload.go", "u.unsent.content); err != nil {", "u.unsent.content); err != nil && !PLANTED {"},
 	{"a pop skips archived messages", "delivered|handled in order|reset|all or nothing", "archive,pop,limits", "broker/delivery/popping/pop.go", "if !from.Archived() {", "if !from.Archived() || PLANTED {"},
