@@ -54,8 +54,9 @@ type panicError struct {
 
 func (p *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", p.value, p.stack) }
 
-// callAndRecoverPanic calls fn, and returns a panic in fn as an error.
-func callAndRecoverPanic(fn func() error) (err error) {
+// guarded calls fn, and returns a panic in fn as an error.
+// The name must stay: the console, also that of released servers, finds handlers in a stack dump by this name.
+func guarded(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &panicError{v, debug.Stack()}

@@ -53,7 +53,7 @@ func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch 
 
 // callForPerMessageErrors calls h with the messages ds, and converts the handler's error or panic into one result for each message.
 func (h BatchHandler) callForPerMessageErrors(ctx context.Context, ds []*Delivery) []error {
-	err := callAndRecoverPanic(func() error { return h(ctx, slices.Clone(ds)) })
+	err := guarded(func() error { return h(ctx, slices.Clone(ds)) })
 	if some, ok := err.(BatchError); ok { //nolint:errorlint // an error that wraps a BatchError may concern the whole batch
 		results, found := make([]error, len(ds)), 0
 		for i, d := range ds {

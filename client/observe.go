@@ -56,7 +56,7 @@ func (send *pendingSend) notifyObserversOfResult() {
 // callHandler calls the handler, and notifies the observers before and after the call. A panic of the handler becomes an error.
 func (k *Consumer) callHandler(ctx context.Context, d *Delivery) error {
 	ctx, done := k.m.notifyObserversOfDelivery(ctx, d)
-	err := callAndRecoverPanic(func() error { return k.handle(ctx, d) })
+	err := guarded(func() error { return k.handle(ctx, d) })
 	done(err)
 	return err
 }

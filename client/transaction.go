@@ -175,7 +175,7 @@ func (p *Producer) determineTransactionOutcome(half *Delivery) Decision {
 	decision := Undecided
 	err := half.restoreBody(p.c.ctx, p.c)
 	if err == nil {
-		err = callAndRecoverPanic(func() error { decision = p.o.check(p.c.ctx, half); return nil })
+		err = guarded(func() error { decision = p.o.check(p.c.ctx, half); return nil })
 	}
 	if err != nil {
 		p.c.o.log.Error("the check of a transaction failed; the server will ask again", "message", half.ID(), "error", err)
