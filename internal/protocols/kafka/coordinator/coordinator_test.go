@@ -25,7 +25,8 @@ const session, rebalanceTime = 10 * time.Second, time.Minute
 
 // rig is a coordinator with a backend in memory.
 type rig struct {
-	lookups atomic.Int64 // calls of Match, Topic and Shards
+	evictions sync.Map     // the callback of each member ID
+	lookups   atomic.Int64 // calls of Match, Topic and Shards
 	*Coordinator
 	t               *testing.T
 	present, begins atomic.Int32
@@ -58,9 +59,10 @@ func (r *rig) Save(_ context.Context, group string, members []Stored) error {
 
 func (r *rig) Begin(context.Context, string, *Client) { r.begins.Add(1) }
 
-func (r *rig) Attach(string, string, *Client, func()) Presence {
+func (r *rig) Attach(_, id string, _ *Client, evict func()) Presence {
 	r.present.Add(1)
-	return presence{r}
+	r.evictions.Store(id, evict)
+	return &presence{r}
 }
 
 func (r *rig) Epoch(group string) int32 {

@@ -16,6 +16,15 @@ func (c *Coordinator) Evict(group, memberID string) {
 	}
 }
 
+// evictFor is like Evict, but also does nothing if the member has joined again under the same ID, and so has another presence.
+func (c *Coordinator) evictFor(group, memberID string, p Presence) {
+	g := c.lock(group)
+	defer g.unlock()
+	if m := g.members[memberID]; m != nil && m.presence == p {
+		g.evict()
+	}
+}
+
 func (g *group) evict() {
 	for _, m := range g.members {
 		g.remove(m, code.UnknownMemberID)

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -48,5 +49,21 @@ func TestHeartbeatsDoNotReadTheSubscriptionAgain(t *testing.T) {
 			require.NoError(t, r.Heartbeat(a.ref))
 		}
 		require.Equal(t, before, r.lookups.Load())
+	})
+}
+
+// A member of the consumer protocol chooses its ID, and keeps it when it joins again.
+func TestALateEvictionSparesAMemberThatHasJoinedAgain(t *testing.T) {
+	play(t, func(t *testing.T, r *rig) {
+		a := r.beater("a", "t").beat()
+		late, _ := r.evictions.Load("a")
+		late.(func())()
+		synctest.Wait()
+		a.fails(code.UnknownMemberID)
+
+		a = r.beater("a", "t").beat()
+		late.(func())()
+		synctest.Wait()
+		a.beat()
 	})
 }

@@ -327,6 +327,8 @@ func (g *group) restore(stored []Stored) {
 }
 
 func (c *Coordinator) attach(group string, m *Member) Presence {
+	var p Presence
 	id := m.ID
-	return c.backend.Attach(group, id, &m.Client, func() { c.spawn(func() { c.Evict(group, id) }) })
+	p = c.backend.Attach(group, id, &m.Client, func() { c.spawn(func() { c.evictFor(group, id, p) }) })
+	return p
 }
