@@ -31,7 +31,7 @@ type Store struct {
 	unsendable unsendableRange
 }
 
-// unsendableRange is the range of messages at the start of the file of which none can be sent for now. Each of them is permanently
+// unsendableRange is the range of messages at the start of the file of which none can currently be sent. Each of them is permanently
 // rejected, or belongs to an ordering group (outbox.Lane) that waits for a retry. Take skips the range, because it may be long.
 type unsendableRange struct {
 	to    int64     // sequence number of the last message in the skipped range
