@@ -65,7 +65,7 @@ var loads = []load{
 	{name: "backlog-100", title: "100 bytes: one consumer reads a backlog", producers: 4, consume: afterwards, size: 100, targets: readers},
 	{
 		name: "json-1k", title: "1 KiB of JSON with LZ4: four producers and a consumer", producers: 4, consume: meanwhile, size: 1024, compressed: true,
-		targets: ownAndKafka[1:],
+		targets: []string{"kafka", "metaq-async", "kafka-async"},
 	},
 	{name: "steady-10k", title: "1 KiB at 10,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 10_000, targets: ownAndKafka},
 	{name: "steady-100k", title: "1 KiB at 100,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 100_000, targets: ownAndKafka},
