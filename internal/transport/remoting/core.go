@@ -38,9 +38,9 @@ type core struct {
 	ending []*Session // ended in this pass
 	late   []*Session // with an end in sight: half closed, lingering, or over with output pending
 
-	shortPasses int // see Session.Behind
-	answered    int // bytes of answers given by Serve in this pass
-	promised    int // bytes of answers that Session.ReserveOutput has granted in this pass
+	lagging  []*Session // see Session.Behind
+	answered int        // bytes of answers given by Serve in this pass
+	promised int        // bytes of answers that Session.ReserveOutput has granted in this pass
 
 	store  func()        // what ends a pass and may wait for the disk; nil: nothing does
 	stores uint64        // how often it was called
@@ -82,7 +82,10 @@ func (c *core) Wake() { c.box.put(mail{kind: mailWake}, nil) }
 // begin begins a pass: the clock, the worker, the mail.
 func (c *core) begin() {
 	c.now = clock()
-	c.answered, c.promised, c.shortPasses = 0, 0, max(c.shortPasses-1, 0)
+	c.answered, c.promised = 0, 0
+	if len(c.lagging) > 0 {
+		c.expireLagging()
+	}
 	c.worker.Begin()
 	items, bytes := c.box.take(c.mailItems, c.mailBytes)
 	at := 0

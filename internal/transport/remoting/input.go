@@ -18,13 +18,6 @@ const ownRead = 8 << 10
 // have to wait too.
 const maxInputWhilePaused = 32 << 10
 
-// A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So after [Session.Behind], the next
-// shortPasses passes read only shortRead bytes of each session.
-const shortPasses, shortRead = 4, 16 << 10
-
-// Behind tells the driver that the peer is a lagging consumer, which needs more frequent passes to catch up. Only the worker may call it.
-func (s *Session) Behind() { s.core.shortPasses = shortPasses + 1 }
-
 // readBuffer returns the buffer for the next read of s, which fills b[kept:]. This is the driver's shared buffer, or the session's own
 // buffer for a long unfinished frame. The latter grows as bytes arrive, never by the length that the frame declares.
 func (c *core) readBuffer(s *Session) (b []byte, kept int) {
@@ -34,8 +27,8 @@ func (c *core) readBuffer(s *Session) (b []byte, kept int) {
 		if c.srv.pausing.Load() || c.opts.Memory != nil && c.opts.Memory.Scarce() { // a session that sends much must be paused before its data is in memory
 			n = min(n, 2*maxInputWhilePaused)
 		}
-		if c.shortPasses > 0 {
-			n = min(n, shortRead)
+		if len(c.lagging) > 0 {
+			n = min(n, catchUpBytes)
 		}
 		return c.buf[:n], copy(c.buf, s.in)
 	}

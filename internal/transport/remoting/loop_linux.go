@@ -46,6 +46,8 @@ type loop struct {
 
 	plain, records []byte // buffers of encrypted sessions: what is decrypted, and what is encrypted
 
+	servedLagging bool // the last pass has served only lagging consumers
+
 	bytes    int // read in this pass
 	swept    int // where the sweep is in slots
 	nextTick int64
@@ -156,10 +158,28 @@ func (l *loop) read() {
 		}
 	}
 	l.round = slices.Delete(l.round, 0, n)
-	for len(l.events) > 0 && !l.full() && l.bytes < l.opts.PassBytes {
+	maxBytes := l.opts.PassBytes
+	if len(l.lagging) > 0 {
+		if l.servedLagging = !l.servedLagging && l.readLagging(); l.servedLagging {
+			return // they take their answers while the next pass serves the others
+		}
+		maxBytes = min(maxBytes, catchUpBytes/2)
+	}
+	for len(l.events) > 0 && !l.full() && l.bytes < maxBytes {
 		l.react(&l.events[0])
 		l.events = l.events[1:]
 	}
+}
+
+// readLagging serves the lagging consumers without waiting for their turn in the round. It reports whether any has got an answer.
+func (l *loop) readLagging() bool {
+	before := l.answered
+	for _, s := range l.lagging {
+		if !s.gone && !l.full() {
+			l.readOne(s, false)
+		}
+	}
+	return l.answered > before
 }
 
 // full reports whether this pass has produced enough answers, which are then written before more sessions are served.

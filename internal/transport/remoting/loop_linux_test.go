@@ -181,32 +181,54 @@ func TestARoundGivesEachSessionOneTurn(t *testing.T) {
 	require.Equal(t, []int32{0, 0, 0, 1, 2, 11, 21, 3, 12, 13, 14, 15}, got)
 }
 
-func TestPassesAreShortForAWhileAfterAPeerIsBehind(t *testing.T) {
+func TestALaggingPeerIsServedBetweenTheReadsOfOthers(t *testing.T) {
+	const producers, requests = 3, 100
+	held, goOn := make(chan struct{}), make(chan struct{})
+	var conns [1 + producers]net.Conn
 	var mu sync.Mutex
-	var first []int // what is served in each pass before the short ones end
+	var between []int // bytes of the producers that were served before each request of the consumer
+	served, total := 0, 0
 	ts := start(t, driverCases[0], Options{}, func(shared *testShared) {
 		shared.serve = func(s *Session, c *protocol.Command) {
+			if string(c.Body) == "hold" {
+				held <- struct{}{}
+				<-goOn
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			if c.Code == codeEcho {
+			switch {
+			case c.Code == codeNever:
+				served, total = served+len(c.Body), total+len(c.Body)
+			case len(c.Body) > 0 && total < producers*requests*500:
 				s.Behind()
-			} else if left := s.core.shortPasses; left > 0 {
-				first = append(first, make([]int, max(shortPasses+1-left-len(first), 0))...)
-				first[shortPasses-left] += len(c.Body)
+				between, served = append(between, served), 0
+				_, _ = conns[0].Write(request(codeEcho, 1, []byte("next"))) // the test fails if the request does not come
 			}
 			s.Out = c.Reply(0, "").Append(s.Out)
 		}
 	})
-	conn := exchange(t, ts.dial(), codeEcho, nil)
-	_, err := conn.Write(bytes.Repeat(request(codeNever, 2, make([]byte, 1000)), 300))
+	for i := range conns {
+		conn := exchange(t, ts.dial(), codeEcho, nil)
+		mu.Lock()
+		conns[i] = conn
+		mu.Unlock()
+	}
+	_, err := conns[0].Write(request(codeEcho, 1, []byte("hold")))
 	require.NoError(t, err)
-	r := &frameReader{conn: conn}
-	for range 300 {
-		_, err := r.next()
+	<-held
+	for _, conn := range conns[1:] {
+		_, err := conn.Write(bytes.Repeat(request(codeNever, 2, make([]byte, 500)), requests))
 		require.NoError(t, err)
+	}
+	goOn <- struct{}{}
+	for _, conn := range conns[1:] {
+		r := &frameReader{conn: conn}
+		for range requests {
+			_, err := r.next()
+			require.NoError(t, err)
+		}
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	require.LessOrEqual(t, slices.Max(first), shortRead)
-	require.Less(t, len(first), 300_000/shortRead)
+	require.Equal(t, requests*500, slices.Max(between), "one producer at a time, and all that it has sent")
 }

@@ -46,6 +46,8 @@ type Session struct {
 	sentAt    int64 // when pending output last moved
 	endAt     int64 // when the session is over for good: half closed, or lingering
 
+	lagPasses uint8 // for how many more passes it is among the driver's lagging sessions
+
 	proxied bool // remote is from a header of the PROXY protocol
 	known   bool // the first bytes are those of the classic protocol
 	adopted bool // another server has admitted the client

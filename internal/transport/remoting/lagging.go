@@ -1,0 +1,24 @@
+package remoting
+
+import "slices"
+
+// A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So for catchUpPasses passes after
+// [Session.Behind], every second pass serves only the lagging consumers, and the others read about catchUpBytes. The other sessions
+// take turns, because a few large reads cost less than a small one from each.
+const catchUpPasses, catchUpBytes = 8, 96 << 10
+
+// Behind tells the driver that the peer is a lagging consumer, which needs more frequent passes to catch up. Only the worker may call it.
+func (s *Session) Behind() {
+	if s.lagPasses == 0 {
+		s.core.lagging = append(s.core.lagging, s)
+	}
+	s.lagPasses = catchUpPasses + 1
+}
+
+// expireLagging counts a pass for each lagging session.
+func (c *core) expireLagging() {
+	c.lagging = slices.DeleteFunc(c.lagging, func(s *Session) bool {
+		s.lagPasses--
+		return s.lagPasses == 0
+	})
+}
