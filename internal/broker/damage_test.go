@@ -24,12 +24,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-func packs() bool { return true }
+func packAll() shard.Packing { return shard.PackAll }
 
 // openQuietly opens a broker on what randomWork has left. Nothing happens in it by itself.
 func openQuietly(fs vfs.FS) (*Broker, commitlog.Recovery, error) {
 	return Open(Options{
-		Shard:  shard.Options{FS: fs, Dir: "shard", Durability: shard.Sync, SlowSync: time.Hour, SegmentBytes: segment, RingBytes: 1 << 20, CheckpointBytes: 1 << 40, Packs: packs},
+		Shard:  shard.Options{FS: fs, Dir: "shard", Durability: shard.Sync, SlowSync: time.Hour, SegmentBytes: segment, RingBytes: 1 << 20, CheckpointBytes: 1 << 40, Packing: packAll},
 		Config: Defaults(), IndexMemory: 5000,
 	})
 }

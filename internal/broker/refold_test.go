@@ -90,7 +90,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	b, _, err := Open(Options{
 		Shard: shard.Options{
 			FS: fs, Dir: "shard", Durability: shard.Async, SlowSync: time.Hour, SegmentBytes: segment, RingBytes: 1 << 20, CheckpointBytes: 30_000 + rng.Int64N(100_000),
-			Packs: packs,
+			Packing: packAll,
 		},
 		Config: conf, IndexMemory: 5000,
 	})

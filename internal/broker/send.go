@@ -26,7 +26,9 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 			return
 		}
 	}
-	load := admission.Load{Part: r.Part(), Memory: delayedSize(r), OneWay: to.OneWay}
+	var load admission.Load // filled in place: copying a literal stalls the processor
+	load.Topic, load.Body, load.Batch, load.PropertyBytes = r.Topic, r.Body, r.Batch, len(r.Properties)
+	load.Memory, load.OneWay = delayedSize(r), to.OneWay
 	switch admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load); {
 	case err != nil:
 		l.refuseSend(to, err)

@@ -119,7 +119,8 @@ var Table = slices.Concat([]Setting{
 	}, {
 		Name: "packed-records", Group: "Log", Default: "auto", Unit: "`auto`, `on` or `off`", Reloadable: true,
 		Help: "Whether small messages that are written together are [packed](../formats/entries.md#packed-records). That needs data format 15. " +
-			"`on` raises the format once all nodes read it. `auto` packs if the data have that format, as those of a new server or cluster do.",
+			"`on` raises the format once all nodes read it. `auto` packs if the data have that format, as those of a new server or cluster do. " +
+			"With `auto`, a server without a cluster packs only batches, because RocketMQ's consumers read unpacked messages faster.",
 		binding: choice(func(s *Settings) *Switch { return &s.PackedRecords }, SwitchAuto, SwitchOn, SwitchOff),
 	}, {
 		Name: "checkpoint-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",

@@ -14,8 +14,8 @@ import (
 
 // formatFeature is a way to store the log that needs a data format. With the value auto it is on if the data have that format.
 type formatFeature struct {
-	on     atomic.Bool
-	warned bool
+	on, auto atomic.Bool
+	warned   bool
 }
 
 // runFormats follows the settings packed-records and compress-after, the upgrades of other nodes, and the format that they have raised.
@@ -44,7 +44,19 @@ func (n *Server) decide(f *formatFeature, format int, auto, off bool, setting st
 			n.log.Warn("a setting has no effect yet, because it needs a newer data format", "setting", setting, "error", err)
 		}
 	}
+	f.auto.Store(auto)
 	f.on.Store(allowed && !off)
+}
+
+// recordPacking returns which records are packed. A cluster packs all, because each byte is sent to the other nodes and written by each.
+func (n *Server) recordPacking() shard.Packing {
+	switch {
+	case !n.packing.on.Load():
+		return shard.PackNone
+	case n.cluster == nil && n.packing.auto.Load():
+		return shard.PackBatches
+	}
+	return shard.PackAll
 }
 
 // compressAfter returns the age at which segments are compressed; 0 if they are not.

@@ -2,7 +2,10 @@ package server_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strconv"
 	"testing"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -136,5 +140,33 @@ func TestEveryReaderGetsThePackedMessagesThatWereSent(t *testing.T) {
 		}
 		require.Zero(t, c.Broker().Shard().Log().DamagedBytes(), "a made-up position marks nothing")
 		c.restart("durability=async\nring-bytes=4MiB\n")
+	}
+}
+
+func TestOneServerPacksSingleSendsOnlyWhenItIsTold(t *testing.T) {
+	t.Parallel()
+	for setting, packs := range map[string]bool{"auto": false, "on": true} {
+		c := startConfigured(t, nil, "packed-records="+setting)
+		require.NoError(t, c.admin.PutTopic(t.Context(), "T", admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead | admin.PermWrite}))
+		var frames []byte
+		for i := range int32(50) { // in one write, so that they share an entry
+			send := protocol.Command{Code: protocol.ReqSendMessageV2, Opaque: i, Body: make([]byte, 100)}
+			for _, field := range []string{"aP", "bT", "cTBW102", "d1", "e0", "f0", "g1", "h0"} {
+				send.Ext.Set(field[:1], field[1:])
+			}
+			frames = send.Append(frames)
+		}
+		route, err := c.admin.Route(t.Context(), "T")
+		require.NoError(t, err)
+		conn, err := net.Dial("tcp", route.Brokers[0].Addr)
+		require.NoError(t, err)
+		_, err = conn.Write(frames)
+		require.NoError(t, errors.Join(err, conn.(*net.TCPConn).CloseWrite()))
+		_, err = io.Copy(io.Discard, conn)
+		require.NoError(t, errors.Join(err, conn.Close()))
+		pulled, err := c.admin.Pull(t.Context(), route.ReadQueues()[0], 0, 50, "*", 0)
+		require.NoError(t, err)
+		require.Len(t, pulled.Messages, 50)
+		require.Equal(t, packs, (pulled.Messages[49].Position-pulled.Messages[0].Position)/49 < 200, setting)
 	}
 }

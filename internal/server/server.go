@@ -311,7 +311,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
-			Cache: &n.cache, Pacer: n.pacer, Packs: n.packing.on.Load, Failed: func(err error) { n.failed <- err },
+			Cache: &n.cache, Pacer: n.pacer, Packing: n.recordPacking, Failed: func(err error) { n.failed <- err },
 		}),
 		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}

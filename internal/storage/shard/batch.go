@@ -43,6 +43,8 @@ type Msg struct {
 	TimeAt int32
 	// Watched says that further views than the queue index want the record.
 	Watched bool
+	// Single says that the message was not sent as a member of a batch. See [PackBatches].
+	Single bool
 	// Omitted is set when the message was left out: see [Batch.Omit].
 	Omitted bool
 	// Gone is set when the message was stored but counts for nothing, because its topic was deleted meanwhile.

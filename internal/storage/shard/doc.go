@@ -19,7 +19,8 @@
 // # Slow disks
 //
 // If syncs take more than 1 ms on average, the shard's own goroutine writes the log, so the event loop that submits batches keeps reading
-// from clients, and sends are committed in groups. If a sync hangs, another thread takes over the event loop after 50 ms. Raft's heartbeats
+// from clients, and sends are committed in groups. A sole replica does the same for large batches, and goes on writing during their sync.
+// If a sync hangs, another thread takes over the event loop after 50 ms. Raft's heartbeats
 // do not wait for the disk. A replicated leader whose sync takes more than 1 s transfers leadership to a follower.
 //
 // # Design choices

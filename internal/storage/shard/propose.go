@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -47,7 +48,7 @@ func (s *Shard) mayPropose() error {
 	if !s.node.Leading() {
 		return ErrNotLeader
 	}
-	if n := s.unfolded(); n > int64(s.opts.RingBytes/2) { // the shard is stopped: else what waits would go on waiting
+	if n := s.unfolded(); n > int64(s.opts.RingBytes/2) && !s.alone() { // the shard is stopped: else what waits would go on waiting
 		return fmt.Errorf("%w: %d, limit %d (half of ring-bytes)", ErrBusy, n, s.opts.RingBytes/2)
 	}
 	return nil
@@ -125,7 +126,8 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 	now := s.opts.Now()
 	term := s.node.Term()
 	var packer *packed.Packer
-	if s.opts.Packs != nil && (len(batches) > 1 || len(batches[0].Msgs) > 1) && s.opts.Packs() {
+	packing := s.opts.Packing()
+	if packing != PackNone && (len(batches) > 1 || len(batches[0].Msgs) > 1) {
 		packer = &s.tail.packer
 		defer packer.Reset()
 	}
@@ -134,7 +136,7 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 	for _, b := range batches {
 		b.Base, b.Time = pos+message.Position(len(frame)), now
 		count += b.stored()
-		frame = b.appendRecords(frame, packer)
+		frame = b.appendRecords(frame, packer, packing)
 	}
 	for _, b := range batches {
 		frame = append(frame, b.Commands...)
@@ -158,7 +160,7 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 }
 
 // appendRecords fills the holes of a batch's records, and appends those that are stored to the frame. packer may be nil.
-func (b *Batch) appendRecords(frame []byte, packer *packed.Packer) []byte {
+func (b *Batch) appendRecords(frame []byte, packer *packed.Packer, packing Packing) []byte {
 	if len(b.Msgs) == 0 {
 		return append(frame, b.Records...)
 	}
@@ -180,7 +182,8 @@ func (b *Batch) appendRecords(frame []byte, packer *packed.Packer) []byte {
 		if !b.KeepsTimes {
 			be.PutUint64(r[m.TimeAt:], uint64(b.Time))
 		}
-		if packer == nil || m.Watched { // views keep such records for long, and lose fewer to damage if each stands alone
+		// Views keep watched records for long, and lose fewer to damage if each stands alone.
+		if packer == nil || m.Watched || m.Single && packing != PackAll {
 			continue
 		}
 		frame, from = append(frame, b.Records[from:m.Start]...), m.Start
@@ -229,7 +232,11 @@ func (s *Shard) syncInline() error {
 	if err := s.sync(); err != nil {
 		return err
 	}
-	s.tail.slowness += (clock() - start - s.tail.slowness) / 16
-	s.slow.Store(s.tail.slowness > s.opts.SlowSync)
+	s.observeSync(clock() - start)
 	return nil
+}
+
+func (s *Shard) observeSync(took time.Duration) {
+	s.tail.slowness += (took - s.tail.slowness) / 16
+	s.slow.Store(s.tail.slowness > s.opts.SlowSync)
 }

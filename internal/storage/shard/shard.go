@@ -30,6 +30,19 @@ const (
 	Async
 )
 
+// Packing selects the records that may be packed, see package packed.
+type Packing byte
+
+const (
+	// PackNone keeps all records in the classic encoding.
+	PackNone Packing = iota
+	// PackBatches packs only the members of batches. Senders of single messages mostly have consumers that need the classic encoding, and
+	// expanding a record takes longer than writing it unpacked to one disk.
+	PackBatches
+	// PackAll also packs single messages that share an entry.
+	PackAll
+)
+
 // Options configure a shard. Zero values mean defaults.
 type Options struct {
 	FS  vfs.FS // the real one
@@ -73,8 +86,8 @@ type Options struct {
 	// Raise, if set, records in the data folder that the log needs a format version. It is called before a command of that format is
 	// folded.
 	Raise func(format int) error
-	// Packs, if set, reports whether new entries may have packed records. The data folder has their format then.
-	Packs func() bool
+	// Packing, if set, says which records of new entries may be packed. The data folder has their format then.
+	Packing func() Packing
 	// Boot is as in [raftlog.Options]; on the machine's disk, the kernel tells it.
 	Boot string
 	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.
@@ -122,6 +135,9 @@ func (o *Options) ensureDefaults() {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	if o.Packing == nil {
+		o.Packing = func() Packing { return PackNone }
+	}
 	if o.Folded == nil {
 		o.Folded = func() {}
 	}
@@ -167,6 +183,7 @@ type Shard struct {
 	waiting      []*Batch
 	jobs         []func()
 	writerActive bool
+	overlapping  bool // the log writer waits for a sync, and for submitted
 	late         bool // takeLate is to come
 	stopped      error
 	backpressure backpressure
@@ -175,8 +192,9 @@ type Shard struct {
 	syncs  hangTracker // of all kinds
 	events events
 
-	tailWake chan struct{} // wakes the tail's goroutine
-	slow     atomic.Bool   // syncs are slow, so the shard's own goroutine writes the log
+	tailWake  chan struct{} // wakes the tail's goroutine
+	submitted chan struct{} // see overlap.go
+	slow      atomic.Bool   // syncs are slow, so the shard's own goroutine writes the log
 
 	raised     int           // the format that Options.Raise was given last; belongs to the log writer
 	tail       tail          // belongs to the log writer
@@ -202,7 +220,7 @@ type Shard struct {
 func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	o.ensureDefaults()
 	s := &Shard{opts: o, folders: map[entry.Kind][]CommandView{}, tailWake: make(chan struct{}, 1), wrote: make(chan struct{}, 1), closed: make(chan struct{})}
-	s.reports = newDiskReports()
+	s.reports, s.submitted = newDiskReports(), make(chan struct{}, 1)
 	s.checkpoint.needed = make([]atomic.Int64, len(o.Views))
 	s.tail.admission = Admission{Now: o.Now, Log: o.Log, shard: s}
 	s.sortViews()
@@ -433,7 +451,7 @@ func (s *Shard) fail(err error) {
 func (s *Shard) failTail(err error) {
 	s.tail.failed = true
 	s.fail(err)
-	if s.opts.Durability == Sync && s.log.Err() != nil {
+	if s.opts.Durability == Sync && s.log.Err() != nil && !s.overlapping { // see commitOverlapping, after which failTail is called again
 		s.log.Disown()
 	}
 }

@@ -23,6 +23,7 @@ type tail struct {
 	slowness  time.Duration
 	lazy      bool // nothing of what is being proposed needs a sync
 	watched   bool // a submitter wants to be told when the log writer is stuck
+	mayWait   bool // the log writer is the shard's own goroutine
 	failed    bool
 	read      []byte // of entries that are folded from the log
 	record    Record // that is being folded: the views would make each one escape
@@ -175,6 +176,9 @@ func (s *Shard) runJob(f func()) {
 // is set, otherwise the shard's goroutine. stuck is called if the disk blocks the caller. REQUIRES: mu held.
 func (s *Shard) unlockAndWrite(inline bool, stuck func()) {
 	if s.writerActive {
+		if s.overlapping {
+			notify(s.submitted)
+		}
 		s.mu.Unlock()
 		return
 	}
@@ -203,8 +207,11 @@ func (s *Shard) runTail() {
 	}
 }
 
-// syncsSlowly reports whether what waits has to wait for a disk that is slow. REQUIRES: mu held.
+// syncsSlowly reports whether what waits has to wait long for the disk, because that is slow or gets much. REQUIRES: mu held.
 func (s *Shard) syncsSlowly() bool {
+	if s.backpressure.bytes >= minOverlapBytes && s.mayOverlap() {
+		return true
+	}
 	return s.slow.Load() && (len(s.jobs) > 0 || !s.alone() || slices.ContainsFunc(s.waiting, func(b *Batch) bool { return !b.Lazy }))
 }
 
@@ -212,6 +219,7 @@ func (s *Shard) syncsSlowly() bool {
 // long, or others keep submitting. REQUIRES: the caller has set writerActive.
 func (s *Shard) writeLoop(mayWait bool) {
 	var own time.Time // when the first round, with the caller's own batches, ended
+	s.tail.mayWait = mayWait
 	for round := 0; ; round++ {
 		s.mu.Lock()
 		full := s.stopped == nil && s.mustWaitForReplicas()
@@ -231,17 +239,11 @@ func (s *Shard) writeLoop(mayWait bool) {
 		}
 		jobs := s.jobs
 		s.jobs = nil
-		relieved := s.take(full)
-		s.mu.Unlock()
-		for _, f := range relieved {
-			f()
-		}
+		s.takeAndUnlock(full)
 		for _, j := range jobs {
 			j()
 		}
-		s.process(s.tail.batches)
-		clear(s.tail.batches)
-		s.tail.spare = s.tail.batches[:0]
+		s.process()
 	}
 }
 
@@ -254,9 +256,9 @@ func (s *Shard) mustWaitForReplicas() bool {
 // unfolded is how much of the log is not committed yet.
 func (s *Shard) unfolded() int64 { return int64(s.log.Tail()) - s.applied.Load() }
 
-// take moves as many waiting batches as fit in a round into tail.batches, in order; none if too much of the log is uncommitted. It returns
-// the callbacks to call if an overload has ended. REQUIRES: mu held.
-func (s *Shard) take(full bool) (relieved []func()) {
+// takeAndUnlock moves as many waiting batches as fit in a round into tail.batches, in order; none if too much of the log is uncommitted.
+// It releases mu, and tells the submitters if an overload has ended.
+func (s *Shard) takeAndUnlock(full bool) {
 	n, size, limit := 0, 0, s.maxRound()
 	for ; n < len(s.waiting) && !full; n++ {
 		if size += s.waiting[n].logSize(); n > 0 && size > limit {
@@ -271,18 +273,17 @@ func (s *Shard) take(full bool) (relieved []func()) {
 		clear(s.waiting[rest:])
 		s.waiting = s.waiting[:rest]
 	}
-	return s.backpressure.take(s.tail.batches, s.opts.RingBytes)
+	relieved := s.backpressure.take(s.tail.batches, s.opts.RingBytes)
+	s.mu.Unlock()
+	for _, f := range relieved {
+		f()
+	}
 }
 
-// process makes entries of the batches and handles whatever raft has ready.
-func (s *Shard) process(batches []*Batch) {
-	start := s.beginRound()
-	defer s.endRound()
-	if s.tail.failed {
-		s.refuse(batches, s.Failure())
-		return
-	}
-	if s.tail.abandoned {
+// writeTaken writes tail.batches to the log and proposes them, or refuses them. It reports whether any was valid.
+func (s *Shard) writeTaken() (valid bool) {
+	batches := s.tail.batches
+	if s.tail.failed || s.tail.abandoned {
 		s.refuse(batches, cmp.Or(s.Failure(), ErrStopped))
 	} else if batches = s.rejectIfDiskFull(s.rejectUnstorable(batches)); len(batches) > 0 {
 		if err := s.mayPropose(); err != nil {
@@ -290,14 +291,42 @@ func (s *Shard) process(batches []*Batch) {
 		} else {
 			s.propose(s.admit(batches))
 		}
-		defer func() { s.Stats.Append.Observe(clock() - start) }()
+		valid = true
 	}
-	if err := s.node.Pump(); err != nil {
+	clear(s.tail.batches)
+	s.tail.spare = s.tail.batches[:0]
+	return valid
+}
+
+// process makes entries of tail.batches and handles whatever raft has ready.
+func (s *Shard) process() {
+	start := s.beginRound()
+	defer s.endRound()
+	failed := s.tail.failed
+	valid := s.writeTaken()
+	if failed {
+		return
+	}
+	var err error
+	if s.shouldOverlap() {
+		err = s.commitOverlapping()
+	} else {
+		err = s.node.Pump()
+		if valid {
+			s.Stats.Append.Observe(clock() - start)
+		}
+	}
+	if err != nil {
 		s.failTail(err)
 		s.failProposals(s.Failure())
 		return
 	}
 	s.tail.lazy = false
+	s.afterCommits()
+}
+
+// afterCommits tells those who wait for folded entries, and begins a checkpoint when one is due.
+func (s *Shard) afterCommits() {
 	s.wakeSync()
 	s.publishLeading()
 	s.opts.Folded()

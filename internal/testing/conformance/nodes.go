@@ -68,7 +68,7 @@ func (c mutableConn) Write(p []byte) (int, error) {
 // openOtherShard opens a shard that has no replicas.
 func (r *rig) openOtherShard(name string) *broker.Broker {
 	o := broker.Options{
-		Shard:  shard.Options{FS: vfs.NewMem(), Dir: name, RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: shard.Async, Packs: packs},
+		Shard:  shard.Options{FS: vfs.NewMem(), Dir: name, RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: shard.Async, Packing: packAll},
 		Config: broker.Defaults(),
 	}
 	o.Config.Name = name

@@ -76,7 +76,7 @@ func (s suite) start(t *testing.T, o options) (*rig, *client) {
 // openBroker opens the broker with an index. Only the first one gets options.broker, which may change its disk.
 func (r *rig) openBroker(i int, disk *vfs.MemFS) *broker.Broker {
 	o := broker.Options{
-		Shard:  shard.Options{FS: disk, Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: r.suite.durability, Packs: packs},
+		Shard:  shard.Options{FS: disk, Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: r.suite.durability, Packing: packAll},
 		Config: broker.Defaults(), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}
 	o.Config.StoreHost = func(netip.AddrPort) netip.AddrPort { return StoreHost }
@@ -288,4 +288,4 @@ func eventually(t *testing.T, is func() bool, what string) {
 }
 
 // packs has shards pack records, as those of a new server do.
-func packs() bool { return true }
+func packAll() shard.Packing { return shard.PackAll }

@@ -57,6 +57,7 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 
 func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error {
 	b := p.tx.Batch
+	var keys message.KeySequence
 	members := message.NewBatchReader(r.Body)
 	for flag, body, props, ok := members.Next(); ok; flag, body, props, ok = members.Next() {
 		if len(body)+len(props) > message.MaxProperties {
@@ -95,7 +96,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		dst = append(dst, props...)
 		keyAt, keyLen := at+info.keyAt, info.keyLen
 		if keyLen == 0 && keyFits(props, len(lights)) {
-			dst, keyAt, keyLen = appendGeneratedKey(dst, at)
+			dst, keyAt, keyLen = appendGeneratedKey(dst, at, &keys)
 		}
 		if r.Merged {
 			dst = p.appendOwn(dst, at, &info)
@@ -114,11 +115,11 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		p.ambiguous = p.ambiguous || filter.Ambiguous(info.tag(props))
 		b.Records = dst
 		addMsg(b, d.queues.Queues[rec.QueueID], start, info.tagHash(props), len(lights) > 0)
-		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
+		unique, indexed := dst[keyAt:keyAt+keyLen], len(b.Keys)
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {
 			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-			p.deduplicate(d, dst, unique, uniqueHash(d.keys, b.Keys[keys:]), at, traits, false)
+			p.deduplicate(d, dst, unique, uniqueHash(d.keys, b.Keys[indexed:]), at, traits, false)
 		}
 	}
 	return badMember(members.Len()+1, members.Err())

@@ -67,7 +67,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		p.countAmbiguous(r, d, tag)
 	}
 	b.Records = dst
-	addMsg(b, target.queues.Queues[rec.QueueID], start, tag, park.on() || len(lights) > 0)
+	addMsg(b, target.queues.Queues[rec.QueueID], start, tag, park.on() || len(lights) > 0).Single = true
 	unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
 	b.Keys = index(b.Keys, len(b.Msgs)-1, target.keys, unique, dst[props+info.keysAt:props+info.keysAt+info.keysLen])
 	if d.window != nil && !park.half {
@@ -93,10 +93,11 @@ func (p *Pass) checkStoredSize(r *Request, d *destination, info *scanned) ([]*qu
 }
 
 // addMsg describes the last record of a batch, which begins at start.
-func addMsg(b *shard.Batch, to shard.Target, start int, tag int32, watched bool) {
+func addMsg(b *shard.Batch, to shard.Target, start int, tag int32, watched bool) *shard.Msg {
 	b.Msgs = append(b.Msgs, shard.Msg{})
 	m, record := &b.Msgs[len(b.Msgs)-1], b.Records[start:] // filled in place: copying a literal stalls the processor
 	m.Target, m.Start, m.Size, m.Tag, m.TimeAt, m.Watched = to, int32(start), int32(len(record)), tag, int32(message.StoreTimeAt(record)), watched
+	return m
 }
 
 // index appends the keys by which message number n is to be found.
@@ -156,7 +157,7 @@ func (p *Pass) appendProperties(dst []byte, r *Request, info *scanned) (out []by
 	}
 	keyAt, keyLen = at+info.keyAt, info.keyLen
 	if keyLen == 0 && !r.keyless {
-		dst, keyAt, keyLen = appendGeneratedKey(dst, at)
+		dst, keyAt, keyLen = appendGeneratedKey(dst, at, nil)
 	}
 	if r.lean {
 		return dst, keyAt, keyLen
@@ -164,14 +165,19 @@ func (p *Pass) appendProperties(dst []byte, r *Request, info *scanned) (out []by
 	return p.appendOwn(dst, at, info), keyAt, keyLen
 }
 
-// appendGeneratedKey adds a new unique key to the properties that begin at dst[at], and says where its value is.
-func appendGeneratedKey(dst []byte, at int) (out []byte, keyAt, keyLen int) {
+// appendGeneratedKey adds a new unique key to the properties that begin at dst[at], and says where its value is. keys is nil for a
+// single message.
+func appendGeneratedKey(dst []byte, at int, keys *message.KeySequence) (out []byte, keyAt, keyLen int) {
 	if len(dst) > at && dst[len(dst)-1] != 2 {
 		dst = append(dst, 2)
 	}
 	dst = append(dst, message.PropertyUniqueKey+"\x01"...)
 	keyAt = len(dst)
-	dst = message.AppendUniqueKey(dst)
+	if keys != nil {
+		dst = keys.Append(dst)
+	} else {
+		dst = message.AppendUniqueKey(dst)
+	}
 	return append(dst, 2), keyAt, len(dst) - keyAt
 }
 
