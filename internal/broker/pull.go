@@ -125,6 +125,11 @@ func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 		} else if err == nil {
 			got, err = l.b.pulling.Pull(ctx, admitted, r, permit)
 		}
+		if errors.Is(err, pulling.ErrLoaded) {
+			r.Loaded, r.Commit = true, offset.None
+			to.Conn.Run(func() { l.pull(c, r, to) })
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -4,3 +4,6 @@ package pagecache
 
 // Extent is a range of bytes in a file. From is the offset of the first byte, and To is the offset after the last byte.
 type Extent struct{ From, To int64 }
+
+// LargePage is the size in bytes of the large pages of usual systems, to which they are also aligned.
+const LargePage = 2 << 20

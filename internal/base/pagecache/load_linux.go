@@ -107,3 +107,16 @@ func (m *Map) Load(f vfs.File, ranges []Extent) (bytes int64) {
 	}
 	return bytes
 }
+
+// LoadLarge is Load for the large page that begins at an offset. Where the kernel can keep that in one piece, reading it takes a
+// fraction of the processor time of small pages.
+func (m *Map) LoadLarge(f vfs.File, off int64) {
+	if mem, err := unix.Mmap(int(f.Fd()), off, LargePage, unix.PROT_READ, unix.MAP_SHARED); err == nil {
+		// A page fault in such a map reads exactly one large page. Load makes up for advice that the kernel does not take.
+		if unix.Madvise(mem, unix.MADV_RANDOM) == nil && unix.Madvise(mem, unix.MADV_HUGEPAGE) == nil {
+			_ = unix.Madvise(mem[:1], unix.MADV_POPULATE_READ)
+		}
+		_ = unix.Munmap(mem) // the map is valid
+	}
+	m.Load(f, []Extent{{off, off + LargePage}})
+}

@@ -24,3 +24,6 @@ func (*Map) Forget(int64, int64) {}
 
 // Load is not supported on this system.
 func (*Map) Load(vfs.File, []Extent) int64 { return 0 }
+
+// LoadLarge is not supported on this system.
+func (*Map) LoadLarge(vfs.File, int64) {}

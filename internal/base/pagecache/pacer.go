@@ -42,7 +42,8 @@ func (p *Pacer) Enable(on bool) { p.on.Store(on) }
 // RecordSends records that senders have just waited for a sync.
 func (p *Pacer) RecordSends() { p.lastSend.Store(time.Now().UnixNano()) }
 
-func (p *Pacer) active() bool {
+// Active reports whether reads are paced now.
+func (p *Pacer) Active() bool {
 	since := time.Since(time.Unix(0, p.lastSend.Load()))
 	return p.on.Load() && since >= 0 && since < sendingTime
 }
@@ -66,7 +67,7 @@ func (p *Pacer) EndSync(began time.Time) {
 // Read passes all pages to load, which returns the bytes that it has read from the disk.
 func (p *Pacer) Read(pages []Extent, load func([]Extent) int64) {
 	for len(pages) > 0 {
-		if !p.active() {
+		if !p.Active() {
 			load(pages)
 			return
 		}

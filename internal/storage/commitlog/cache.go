@@ -47,6 +47,12 @@ func (p *cachePart) setLimit(bytes int64) {
 	}
 }
 
+func (p *cachePart) maxBytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.limit
+}
+
 func (p *cachePart) size() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -3,6 +3,7 @@
 package commitlog
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -173,4 +174,43 @@ func TestLargeRecordsLeaveTheCacheOldestFirst(t *testing.T) {
 	}
 	require.Zero(t, cachedBytes(l, 0, 2*mib)+cachedBytes(l, 4*mib, 6*mib))
 	require.EqualValues(t, 8*mib, cachedBytes(l, 0, cachedLogEnd), "the newest stay, and the small records between them")
+}
+
+func TestOverlappingRangesAreReadAsOne(t *testing.T) {
+	l := coldLog(t, nil)
+	at := func(i int) (message.Position, int) { return message.Position(i * 100), 300 } // as packed records have them
+	require.GreaterOrEqual(t, l.Fetch(1000, at, mib), int64(2*100_000), "the read-ahead is as long as all of them")
+}
+
+func TestFetchReadsTheBaseOfAPackedRecord(t *testing.T) {
+	l := coldLog(t, nil)
+	const member, distance = 2*mib + 100, 3 * pageBytes
+	file, err := os.OpenFile(l.segments()[0].path, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = file.WriteAt([]byte{0x80 | distance>>8, distance & 0xFF}, member)
+	require.NoError(t, errors.Join(err, file.Sync(), file.Close()))
+	l.Evict(0, cachedLogEnd)
+	require.EqualValues(t, distance+pageBytes, l.FetchRecords(1, func(int) (message.Position, int) { return member, 300 }, 0))
+	require.True(t, l.Resident(member-distance, distance))
+}
+
+func TestFetchLargeReadsWholePagesWithinItsLimits(t *testing.T) {
+	positions := []message.Position{100, mib, 5 * mib, 8*mib + 1}
+	at := func(i int) message.Position { return positions[i] }
+	var cache Cache
+	cache.SetLimit(16 * mib)
+	l := coldLog(t, &cache)
+	require.Zero(t, l.FetchLarge(4, at), "three pages are more than a quarter of the cache")
+	cache.SetLimit(24 * mib)
+	l.opts.Pacer.Enable(true)
+	l.opts.Pacer.RecordSends()
+	require.Zero(t, l.FetchLarge(4, at), "senders wait for the disk")
+	require.Zero(t, cachedBytes(l, 0, cachedLogEnd))
+	l.opts.Pacer.Enable(false)
+	require.EqualValues(t, 6*mib, l.FetchLarge(4, at))
+	require.EqualValues(t, 6*mib, cachedBytes(l, 0, cachedLogEnd))
+	require.True(t, l.Resident(4*mib, 2*mib))
+	require.Zero(t, l.FetchLarge(4, at), "what is cached costs nothing")
+	cold, _ := cache.Bytes()
+	require.EqualValues(t, 6*mib, cold)
 }

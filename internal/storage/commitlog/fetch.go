@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
@@ -13,6 +14,15 @@ const maxGap = 64 << 10
 // charged to a reader nor evicted. Where the page cache cannot be asked, Fetch reads nothing and returns the size of the ranges. Errors are
 // left to the [Log.Read] that follows. Any goroutine may call it.
 func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) (bytes int64) {
+	return l.fetch(n, at, spare, false)
+}
+
+// FetchRecords is Fetch for records with their classic sizes. It also reads the bases of packed ones.
+func (l *Log) FetchRecords(n int, at func(i int) (message.Position, int), spare int64) (bytes int64) {
+	return l.fetch(n, at, spare, true)
+}
+
+func (l *Log) fetch(n int, at func(i int) (message.Position, int), spare int64, withBases bool) (bytes int64) {
 	for i := 0; i < n; {
 		pos, size := at(i)
 		s, err := l.pin(pos)
@@ -22,6 +32,7 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 			continue
 		}
 		f := fetching{segment: s, cache: &l.opts.Cache.cold, pacer: l.opts.Pacer, written: int64(min(s.end(), l.Written()) - s.start), spare: spare}
+		first := i
 		for ; i < n; i++ {
 			if pos, size = at(i); pos < s.start || pos >= s.end() {
 				break
@@ -31,6 +42,9 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 			}
 		}
 		bytes, spare = bytes+f.load(), f.spare
+		if withBases {
+			bytes += f.loadBases(first, i, at)
+		}
 		_ = s.release() // nothing was written
 	}
 	return bytes
@@ -55,8 +69,9 @@ func (f *fetching) add(off, n int64) {
 	}
 	if len(f.runs) > 0 {
 		last := &f.runs[len(f.runs)-1]
-		if gap := off - last.To; gap >= 0 && gap <= min(f.spare, maxGap) {
-			last.To, f.spare = end, f.spare-gap
+		// The ranges of packed records overlap, because each has the size of the classic encoding.
+		if gap := max(off-last.To, 0); off >= last.From && gap <= min(f.spare, maxGap) {
+			last.To, f.spare = max(last.To, end), f.spare-gap
 			return
 		}
 	}
@@ -74,18 +89,52 @@ func (f *fetching) load() (bytes int64) {
 		return f.asked
 	}
 	missing := f.missing(m)
+	return f.segment.loadMissing(m, missing, f.cache, func() {
+		f.pacer.Read(missing, func(pages []pagecache.Extent) int64 { return m.Load(file, pages) })
+	})
+}
+
+// loadMissing calls load, which reads missing pages. It adds those that no other reader is loading to a cache, and returns their bytes.
+func (s *segment) loadMissing(m *pagecache.Map, missing []pagecache.Extent, cache *cachePart, load func()) (bytes int64) {
 	var own []cachedRange
 	for _, run := range missing {
 		for _, e := range m.Claim(run) {
-			own, bytes = append(own, cachedRange{f.segment, e}), bytes+e.To-e.From
+			own, bytes = append(own, cachedRange{s, e}), bytes+e.To-e.From
 		}
 	}
-	f.cache.add(own...) // first, so that the read takes the memory of evicted pages
-	f.pacer.Read(missing, func(pages []pagecache.Extent) int64 { return m.Load(file, pages) })
+	cache.add(own...) // first, so that the read takes the memory of evicted pages
+	load()
 	for _, r := range own {
 		m.Unclaim(r.Extent)
 	}
 	return bytes
+}
+
+// loadBases reads the bases of the packed records among the ranges [first, end), which are loaded, as far as those bases are missing.
+func (f *fetching) loadBases(first, end int, at func(i int) (message.Position, int)) (bytes int64) {
+	m, loaded := f.segment.view.Load(), f.runs
+	if m == nil || len(loaded) == 0 {
+		return 0
+	}
+	f.runs, f.spare = nil, 0
+	m.Read(func(mem []byte) {
+		for i := first; i < end; i++ {
+			pos, _ := at(i)
+			off := int64(pos - f.segment.start)
+			for len(loaded) > 1 && off >= loaded[0].To {
+				loaded = loaded[1:]
+			}
+			if run := loaded[0]; off >= run.From && off < min(run.To, run.From+packed.MaxDistance) {
+				if base := off - int64(packed.Distance(mem[off:])); base < run.From {
+					f.add(base, run.From-base)
+				}
+			}
+		}
+	})
+	if len(f.runs) == 0 {
+		return 0
+	}
+	return f.load()
 }
 
 // expand puts the blocks of the runs into the cache. It returns their expanded size, so that a reader pays for the processor too.

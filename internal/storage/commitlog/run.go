@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"github.com/metaqio/metaq/internal/base/packed"
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -25,6 +26,9 @@ func (l *Log) FindRun(n int, at func(i int) (message.Position, int), members boo
 		var m packed.Measurer
 		base := message.Position(0)
 		for i := range n {
+			if i%prefetched == 0 {
+				prefetchHeads(mem, from, i, min(i+prefetched, n), at)
+			}
 			pos, size := at(i)
 			if int(pos-from) >= len(mem) || run.Count > 0 && pos != run.Position+message.Position(run.Bytes) {
 				return
@@ -45,6 +49,19 @@ func (l *Log) FindRun(n int, at func(i int) (message.Position, int), members boo
 		}
 	})
 	return run
+}
+
+// prefetchHeads has the processor load the first bytes of the records with the numbers [first, end), as far as they begin in mem.
+func prefetchHeads(mem []byte, origin message.Position, first, end int, at func(i int) (message.Position, int)) {
+	const headBytes = 24 // of a usual member
+	var space [prefetched]pagecache.Extent
+	heads := space[:0]
+	for i := first; i < end; i++ {
+		if pos, _ := at(i); int(pos-origin) < len(mem) {
+			heads = append(heads, pagecache.Extent{From: int64(pos), To: int64(pos) + headBytes})
+		}
+	}
+	pagecache.Prefetch(mem, int64(origin), heads)
 }
 
 // view calls read with the beginning of a range, as far as that lies in the mapped ring or in the page cache of one segment; or not at all.

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
 )
 
 // Prepare creates the group and the light queue of a pull, if they are missing and their creation is allowed.
@@ -20,6 +21,12 @@ func (s *Service) Prepare(ctx context.Context, r *Request) error {
 	}
 	return s.registry.EnsureGroups(ctx, []string{string(r.Group)})
 }
+
+// ErrLoaded says that [Service.Pull] has read the messages into memory. [Pass.Pull] then sends them with fewer copies.
+var ErrLoaded = errors.New("the messages are in memory now")
+
+// minLoadedBytes is the size of an answer from which a second pull costs less than those copies.
+const minLoadedBytes = 64 << 10
 
 // Pull is the form of [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the permit. It commits nothing.
 func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, permit *diskbudget.Permit) (*Pulled, error) {
@@ -35,6 +42,14 @@ func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *
 	}
 	if err := p.chooseCold(index); err != nil || p.answer.Status != Found {
 		return &p.answer, err
+	}
+	entries := p.entriesToLoad(index.found)
+	if p.readsMostOfLog() && permit.Unlimited() {
+		permit.Charge(p.store.Shard.Log().FetchLarge(len(entries), func(i int) message.Position { return entries[i].Position }))
+	}
+	if !r.Loaded && p.gainsByLoading() {
+		p.store.Load(permit, entries)
+		return nil, ErrLoaded
 	}
 	if err := p.readCold(); err != nil {
 		return nil, err
@@ -89,6 +104,7 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 		}
 		found = found[:n]
 	}
+	index.found = found
 	if len(found) == 0 && q.Queue.Sparse() {
 		a.Status, a.Next = NoMatchedMessage, max(index.stored.End(), q.Offset+1)
 		return nil
@@ -107,6 +123,40 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 	}
 	a.picked(next)
 	return nil
+}
+
+// entriesToLoad returns those of the answer. A reader that takes a queue in small pieces gets as many as for a whole pull, because the
+// disk serves them at the same time.
+func (p *Pass) entriesToLoad(found []queue.Entry) []queue.Entry {
+	chosen := p.picker.Entries
+	n, bytes := len(chosen), p.answer.Bytes()
+	if p.looked.MaxBytes == 0 { // Choose has moved the chosen entries to the front of found
+		return chosen
+	}
+	for ; n < len(found) && found[n].Size > 0 && found[n].Offset > found[n-1].Offset && bytes+int(found[n].Size) <= p.tx.Config.MaxPullBytes; n++ {
+		bytes += int(found[n].Size)
+	}
+	return found[:n]
+}
+
+// readsMostOfLog estimates whether the pull's topic takes at least half of the log, both around the answer and from there to the end.
+// The pulls of its other queues then need what lies between the answer's records.
+func (p *Pass) readsMostOfLog() bool {
+	q, a, entries := &p.looked, &p.answer, p.picker.Entries
+	if len(entries) < 2 || !q.Filter.All() {
+		return false
+	}
+	first, last := entries[0], entries[len(entries)-1]
+	around := float64(a.Bytes()) * float64(q.dest.Config.ReadQueues)
+	ahead := around / float64(len(entries)) * float64(a.Max-first.Offset)
+	return 2*around >= float64(last.Position-first.Position) && 2*ahead >= float64(p.store.Shard.Applied()-first.Position)
+}
+
+// gainsByLoading reports whether the answer is large, and whether Pass.Pull would find its messages again without much work.
+func (p *Pass) gainsByLoading() bool {
+	q := &p.looked
+	return p.answer.Bytes() >= minLoadedBytes && q.Filter.All() && q.share == nil && !q.Queue.Sparse() &&
+		p.picker.Entries[0].Position >= p.store.Shard.Log().Start()
 }
 
 // readCold reads the records of the answer.

@@ -44,6 +44,7 @@ type Request struct {
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
 	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.RecordOffsetUse]
 	LeadChecked bool            `cbor:"-"` // set by the broker after [ErrBeyondEnd]
+	Loaded      bool            `cbor:"-"` // set by the broker after [ErrLoaded]
 }
 
 // ErrBeyondEnd says that a replica has to confirm its lead before it answers a pull, because a successor may have stored the offset.

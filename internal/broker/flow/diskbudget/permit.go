@@ -151,6 +151,13 @@ func (b *Budget) ReleasedPermit(group string) *Permit {
 // Allowance returns how many bytes the permit's owner may read ahead.
 func (t *Permit) Allowance() int64 { return t.allowance }
 
+// Unlimited reports whether neither the node nor the permit's group has a rate limit now.
+func (t *Permit) Unlimited() bool {
+	t.budget.mu.Lock()
+	defer t.budget.mu.Unlock()
+	return !t.budget.limits(t.account)
+}
+
 // Charge accounts for bytes that were read from the disk under the permit.
 func (t *Permit) Charge(bytes int64) {
 	b := t.budget

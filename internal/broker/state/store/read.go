@@ -38,7 +38,7 @@ func (s *Store) AppendRecordsIn(permit *diskbudget.Permit, dst []byte, entries [
 	if hot {
 		return dst[:start], ErrCold
 	}
-	s.fetch(permit, entries)
+	s.Load(permit, entries)
 	if dst, ok = gather(log, dst, entries); ok {
 		return dst, nil
 	}
@@ -75,13 +75,13 @@ func gather(log *commitlog.Log, dst []byte, entries []queue.Entry) (out []byte, 
 // serverReadAhead is the read-ahead size for a read without a permit. It is Linux's default.
 const serverReadAhead = 128 << 10
 
-// fetch reads the pages of records, and charges the budget with what has come from the disk.
-func (s *Store) fetch(permit *diskbudget.Permit, entries []queue.Entry) {
+// Load reads the pages of records into the page cache, and charges the budget with what has come from the disk. permit may be nil.
+func (s *Store) Load(permit *diskbudget.Permit, entries []queue.Entry) {
 	at := func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) }
 	if permit == nil {
-		s.Budget.Charge(s.Shard.Log().Fetch(len(entries), at, serverReadAhead))
+		s.Budget.Charge(s.Shard.Log().FetchRecords(len(entries), at, serverReadAhead))
 	} else {
-		permit.Charge(s.Shard.Log().Fetch(len(entries), at, permit.Allowance()))
+		permit.Charge(s.Shard.Log().FetchRecords(len(entries), at, permit.Allowance()))
 	}
 }
 

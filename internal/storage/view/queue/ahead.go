@@ -11,6 +11,7 @@ import (
 // the queue, packed as they were stored, and Read finds them.
 const (
 	aheadChunks = 16       // a reader of 32 messages comes back after 32 times
+	aheadBytes  = 16 << 10 // of chunks for a reader that takes so many messages that aheadChunks would last less than four times
 	aheadMemory = 64 << 10 // bytes of memory for the index, for each queue that may have such chunks: they take 4 to 20 KiB besides
 )
 
@@ -72,10 +73,11 @@ func (s Stored) ReadAhead(from message.QueueOffset, dst []Entry) (n int, err err
 	if s.q.Sparse() {
 		return s.Read(from, dst)
 	}
-	a := &ahead{firstNo: int64(from / chunkEntries)}
+	a, bytes := &ahead{firstNo: int64(from / chunkEntries)}, 0
 	err = s.scan(a.firstNo, func(packed []byte) bool {
 		a.chunks = append(a.chunks, append([]byte(nil), packed...))
-		return len(a.chunks) < aheadChunks
+		bytes += len(packed)
+		return len(a.chunks) < aheadChunks || len(dst) > aheadChunks*chunkEntries/4 && bytes < aheadBytes
 	})
 	if err == nil {
 		n, err = a.read(from, dst)
