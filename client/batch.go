@@ -37,6 +37,7 @@ func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delive
 		}
 		d := &msgs[kept]
 		d.fillFromRecord(r)
+		d.keyPatch = records.Patch
 		if l.sub != nil && !group.Wanted(l.sub, d.props) ||
 			retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
 			continue

@@ -51,7 +51,7 @@ func (c *Client) allocResponseBuffer(size int) []byte {
 	if c.poolsResponses.Load() {
 		return buffers.Get(size)
 	}
-	return make([]byte, size)
+	return buffers.NewUncleared(size)
 }
 
 // DefaultPort is the name server port that is used when an address has no port.

@@ -33,6 +33,11 @@ func (d *Delivery) fillFromRecord(r *message.Record) {
 	d.born, d.stored, d.retried = r.BornTime, r.StoreTime, r.ReconsumeTimes
 }
 
+// sharesProperties reports whether two messages of one answer are packed with the same properties and system flags.
+func (d *Delivery) sharesProperties(other *Delivery) bool {
+	return len(d.props) > 0 && len(other.props) > 0 && &d.props[0] == &other.props[0]
+}
+
 // restoreBody sets Body to the bytes that the producer sent. It downloads a body that is stored separately, and decompresses a compressed
 // body.
 func (d *Delivery) restoreBody(ctx context.Context, c *Client) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/pop"
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -185,7 +186,8 @@ type Delivery struct {
 	// Flag is the [Message.Flag] that the producer set.
 	Flag int32
 
-	props    []byte
+	keyPatch packed.KeyPatch
+	props    []byte // may be shared with other messages, and then needs keyPatch for the unique key
 	sysFlag  int32
 	retried  int32      // the retry count in the stored record
 	position int64      // byte position of the record in the broker's log
@@ -209,14 +211,19 @@ func (d Delivery) String() string {
 
 // Property returns the value of a property, or "" if it is not set.
 func (d *Delivery) Property(name string) string {
-	v, _ := message.Property(d.props, name)
+	props := d.props
+	if name == message.PropertyUniqueKey {
+		var space [256]byte
+		props = d.keyPatch.Apply(space[:0], props)
+	}
+	v, _ := message.Property(props, name)
 	return string(v)
 }
 
 // Properties iterates over all properties, including those set by the servers.
 func (d *Delivery) Properties() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for k, v := range message.Properties(d.props) {
+		for k, v := range message.Properties(d.keyPatch.Apply(nil, d.props)) {
 			if !yield(string(k), string(v)) {
 				return
 			}

@@ -157,11 +157,19 @@ func (p *Puller) takeBufferedMessages(ranges []fetchedRange, n int) (_ []fetched
 func (p *Puller) prepareDeliveries(ctx context.Context, ranges []fetchedRange, count int) ([]*Delivery, error) {
 	deliveries := make([]*Delivery, 0, count)
 	for _, s := range ranges {
+		var plain *Delivery // the last message whose body is stored as it was sent
 		for i := s.from; i < s.to; i++ {
 			d := &s.Messages[i]
+			if plain != nil && d.sharesProperties(plain) {
+				deliveries = append(deliveries, d)
+				continue
+			}
 			switch err := d.restoreBody(ctx, p.m.c); {
 			case err == nil:
 				deliveries = append(deliveries, d)
+				if d.raw == nil {
+					plain = d
+				}
 			case errors.Is(err, ErrNoBody):
 				p.m.stats.failed.Add(1)
 				p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)

@@ -84,8 +84,8 @@ func failureReportOf(err error) (r failure.Report) {
 // is -1. An error means that this member has lost the queue, whose next owner then gets the message.
 func (l *assignedQueue) sendBackToBroker(d *Delivery, level int32, cause error) error {
 	stored := retry.Message{
-		Body: d.Body, Properties: d.props, Flag: d.Flag, SysFlag: d.sysFlag, Born: d.born, Position: d.position, Retried: d.retried, Attempt: d.Attempt,
-		Report: failureReportOf(cause),
+		Body: d.Body, Properties: d.keyPatch.Apply(nil, d.props), Flag: d.Flag, SysFlag: d.sysFlag, Born: d.born, Position: d.position,
+		Retried: d.retried, Attempt: d.Attempt, Report: failureReportOf(cause),
 	}
 	if d.raw != nil {
 		stored.Body = d.raw

@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -26,7 +27,8 @@ type call struct {
 	later        func()              // continues the request when the wanted bytes are reserved
 
 	outlasts  bool // see outlastContext
-	unparsed  bool // the records of a pull are wanted as they are stored
+	unparsed  bool // the records of a pull are wanted as bytes
+	packed    bool // these bytes may be a packed.Stream
 	cancelled bool // the context has ended, but the call continues
 }
 
@@ -37,6 +39,7 @@ type result struct {
 	records           []message.Record
 	stored            []byte      // replaces records if the call is unparsed
 	buffers           buffers.Set // of stored
+	classicBytes      int         // of stored, when it is expanded
 	received          Received
 	outcome           pulling.Committed
 	offset            message.QueueOffset
@@ -269,9 +272,10 @@ func (c *call) Offset(_ Reply, at message.QueueOffset) { c.answer(result{offset:
 
 // Pulled implements Conn.
 func (c *call) Pulled(_ Reply, got *pulling.Pulled) (err error) {
-	a, size := result{pulled: got.Result}, got.Bytes()
+	size := got.Bytes()
+	a := result{pulled: got.Result, classicBytes: size}
 	if c.unparsed {
-		a.stored, err = got.AppendRecords(a.buffers.Take(size)[:0])
+		a.stored, err = got.AppendAs(a.buffers.Take(size)[:0], &store.Answer{Members: c.packed, Overflow: true})
 	} else {
 		a.records, err = parseRecords(got.AppendRecords(make([]byte, 0, size)))
 	}

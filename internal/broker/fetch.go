@@ -18,7 +18,9 @@ import (
 // FetchRequest reads queues for a client that names no group.
 type FetchRequest struct {
 	Reads    []QueueRead
-	MaxBytes int // of the stored records; it is exceeded by at most one
+	MaxBytes int // of the records in the classic encoding; it is exceeded by at most one
+	// Packed allows packed records in the result. An earlier release ignores the field.
+	Packed bool `cbor:",omitempty"`
 }
 
 // QueueRead is the part of a [FetchRequest] for one queue.
@@ -33,8 +35,9 @@ type Fetched struct {
 	Refusal  *refusal.Error
 	Min, End message.QueueOffset
 	Next     message.QueueOffset // where to go on; outside Min and End if the read began there
-	Records  [][]byte            // runs of stored records
-	Buffers  buffers.Set         `cbor:"-"` // of Records; the receiver may release them
+	Records  [][]byte            // each is a packed.Stream
+	Bytes    int                 `cbor:",omitempty"` // of the records in the classic encoding
+	Buffers  buffers.Set         `cbor:"-"`          // of Records; the receiver may release them
 	Held     bool                // a rate limit has delayed the read
 }
 
@@ -54,7 +57,8 @@ func (b *Broker) Fetch(ctx context.Context, c *Caller, r *FetchRequest) ([]Fetch
 	for i := range out {
 		read := &r.Reads[i]
 		if out[i].Refusal == nil && left > 0 {
-			left -= b.fetchQueue(ctx, c, &read.QueueRef, min(max(read.MaxBytes, 1), left), &out[i])
+			b.fetchQueue(ctx, c, &read.QueueRef, min(max(read.MaxBytes, 1), left), r.Packed, &out[i])
+			left -= out[i].Bytes
 		}
 	}
 	return out, context.Cause(ctx)
@@ -91,22 +95,23 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 	return nil
 }
 
-// fetchQueue pulls from one queue until it has about maxBytes, and returns the number of bytes.
-func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, f *Fetched) (size int) {
+// fetchQueue pulls from one queue until it has about maxBytes.
+func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, packed bool, f *Fetched) {
 	r := pulling.Request{
 		Group: pulling.NoGroup, Groupless: true, QueueID: q.Queue, Commit: offset.None, HasExpression: true, Expression: []byte("*"),
 		Max: int32(b.Config().MaxPullMessages),
 	}
-	for f.Next >= f.Min && f.Next < f.End && size <= maxBytes*3/4 { // a pull for the rest would cost as much as a full one
+	for f.Next >= f.Min && f.Next < f.End && f.Bytes <= maxBytes*3/4 { // a pull for the rest would cost as much as a full one
 		own := r
-		own.Topic, own.Offset, own.MaxBytes = []byte(q.Topic), f.Next, maxBytes-size
+		own.Topic, own.Offset, own.MaxBytes = []byte(q.Topic), f.Next, maxBytes-f.Bytes
 		a, err := b.call(ctx, func(l *Loop, to Reply) {
-			to.Conn.(*call).unparsed = true //nolint:forcetypeassert // a call is its own connection
+			answer := to.Conn.(*call) //nolint:forcetypeassert // a call is its own connection
+			answer.unparsed, answer.packed = true, packed
 			l.Pull(c, &own, to)
 		})
 		got := &a.pulled
 		if err != nil {
-			if size == 0 {
+			if f.Bytes == 0 {
 				f.Refusal = refusal.Of(err)
 			}
 			break
@@ -116,12 +121,11 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 			f.Held = got.Idle() // otherwise the disk is busy, and the client asks again
 			break
 		}
-		f.Next, size = got.Next, size+len(a.stored)
+		f.Next, f.Bytes = got.Next, f.Bytes+a.classicBytes
 		if len(a.stored) > 0 {
 			f.Records, f.Buffers = append(f.Records, a.stored), append(f.Buffers, a.buffers...)
 		}
 	}
-	return size
 }
 
 // AwaitMessages returns when one of some queues no longer ends at its offset, or after a time. It reads nothing, so it needs no right.

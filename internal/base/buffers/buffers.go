@@ -2,7 +2,9 @@ package buffers
 
 import (
 	"math/bits"
+	"strings"
 	"sync"
+	"unsafe"
 )
 
 // maxClass is the binary logarithm of the largest size that is reused.
@@ -26,6 +28,14 @@ func Get(size int) []byte { return (*get(size))[:size] }
 
 // Adopt adds a slice to the set, so that Release returns it to the pool. The slice must have no other owner.
 func (s *Set) Adopt(b []byte) { *s = append(*s, new(b[:cap(b)])) }
+
+// NewUncleared allocates a slice with arbitrary content, for a caller that overwrites all of it. Unlike make, it does not clear the memory.
+func NewUncleared(size int) []byte {
+	var b strings.Builder // the only allocation of the standard library that neither clears nor fills
+	b.Grow(max(size, 1))
+	b.WriteByte(0)
+	return unsafe.Slice(unsafe.StringData(b.String()), size)
+}
 
 func classOf(size int) int { return bits.Len(uint(max(size, 1) - 1)) }
 

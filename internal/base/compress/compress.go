@@ -25,7 +25,8 @@ var (
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
 	lz4Writers  = sync.Pool{New: func() any {
 		w := lz4.NewWriter(nil)
-		_ = w.Apply(lz4.BlockSizeOption(lz4.Block64Kb)) // by default each has 4 MiB; the option is right
+		// By default each writer has a block of 4 MiB. As in RocketMQ's Java client, the record's CRC replaces the frame's checksum.
+		_ = w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)) // only bad options fail
 		return w
 	}}
 	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
@@ -40,8 +41,12 @@ var (
 
 // Pack compresses a body with the algorithm that the sysFlag bits in flag select. The returned flag is 0 if compression saves nothing.
 func Pack(body []byte, flag int32) ([]byte, int32, error) {
-	var out bytes.Buffer
-	out.Grow(len(body) / 2)
+	return PackInto(make([]byte, 0, len(body)/2), body, flag)
+}
+
+// PackInto is Pack that overwrites space, as far as its capacity suffices.
+func PackInto(space, body []byte, flag int32) ([]byte, int32, error) {
+	out := *bytes.NewBuffer(space[:0])
 	var err error
 	switch flag & message.FlagCompressionMask {
 	case message.FlagCompressionZLIB:
@@ -55,7 +60,7 @@ func Pack(body []byte, flag int32) ([]byte, int32, error) {
 		w.Reset(&out)
 		err = writeAll(w, body)
 	case message.FlagCompressionZSTD:
-		packed := zstdEncoder().EncodeAll(body, make([]byte, 0, len(body)/2))
+		packed := zstdEncoder().EncodeAll(body, space[:0])
 		out = *bytes.NewBuffer(packed)
 	default:
 		return body, 0, nil
@@ -112,11 +117,30 @@ func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)
 	}
-	plain, err := bounded.ReadAll(r, MaxSize)
+	plain, err := readPlain(r)
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)
 	}
 	return plain, nil
+}
+
+// smallBodies has buffers for the usual body, which then needs one allocation of its exact size.
+var smallBodies = sync.Pool{New: func() any { return new([64 << 10]byte) }}
+
+// readPlain reads a decompressor to its end.
+func readPlain(r io.Reader) ([]byte, error) {
+	small := smallBodies.Get().(*[64 << 10]byte) //nolint:forcetypeassert // nothing else is in the pool
+	defer smallBodies.Put(small)
+	for n := 0; n < len(small); { // io.ReadFull would hide the ErrUnexpectedEOF of a decompressor
+		more, err := r.Read(small[n:])
+		n += more
+		if err == io.EOF {
+			return bytes.Clone(small[:n]), nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return bounded.ReadAll(io.MultiReader(bytes.NewReader(small[:]), r), MaxSize)
 }
 
 // Name names the compression of a record's sysFlag.

@@ -64,6 +64,8 @@ type Base struct {
 	seed    uint32 // of the members' checks
 	seeded  bool
 	suffix  int // length of the suffix that the last packed member shared with the base; the next member probably shares it too
+
+	keyAt, keyEnd int // of the unique key's value in the properties; keyAt is 0 until findKey has run
 }
 
 // Set makes the first record in stored the base, and reports whether stored begins with a record.
@@ -77,7 +79,7 @@ func (b *Base) Set(stored []byte) bool {
 	if tailAt < 0 || size-tailAt < 3 {
 		return false
 	}
-	b.tail, b.timeAt, b.seeded = record[tailAt:], message.StoreTimeAt(record), false
+	b.tail, b.timeAt, b.seeded, b.keyAt = record[tailAt:], message.StoreTimeAt(record), false, 0
 	b.propsAt = 3 + int(b.tail[0])
 	if be.Uint32(record[magicAt:]) == message.MagicV2 {
 		b.propsAt = 4 + int(be.Uint16(b.tail))
@@ -150,7 +152,7 @@ type difference struct {
 	distance, prefix, suffix      int
 	offset, queue, flag, bornTime int64
 	bornHost, middle, body        []byte
-	size                          int // as it is stored
+	middleAt, size                int // in the stored bytes
 }
 
 // read reports whether stored bytes begin with a well-formed member of a base.
@@ -158,27 +160,52 @@ func (d *difference) read(b *Base, stored []byte) bool {
 	if d.distance = Distance(stored); d.distance == 0 {
 		return false
 	}
-	in, mask := fields{stored: stored, at: maskAt + 1}, stored[maskAt]
-	d.offset = in.signed()
+	mask := stored[maskAt]
+	offset, at := uvarint(stored, maskAt+1)
+	d.offset = zigzag(offset)
 	if mask != 0 {
-		if mask&hasQueue != 0 {
-			d.queue = in.signed()
-		}
-		if mask&hasFlag != 0 {
-			d.flag = in.signed()
-		}
-		if mask&hasBornTime != 0 {
-			d.bornTime = in.signed()
-		}
-		if mask&hasBornHost != 0 {
-			d.bornHost = in.take(uint64(b.timeAt - bornHostAt))
+		at = d.readOptional(b, stored, at)
+	}
+	prefix, at := uvarint(stored, at)
+	suffix, at := uvarint(stored, at)
+	middle, at := uvarint(stored, at)
+	if middle > maxMiddle {
+		return false
+	}
+	d.middleAt = at
+	body, at := uvarint(stored, at+int(middle))
+	baseProps := uint64(len(b.tail) - b.propsAt)
+	if body > maxBody || at+int(body) > len(stored) || mask >= 2*hasBornHost || prefix > baseProps || suffix > baseProps-prefix {
+		return false
+	}
+	d.prefix, d.suffix, d.size = int(prefix), int(suffix), at+int(body)
+	d.middle, d.body = stored[d.middleAt:][:middle], stored[at:d.size:d.size]
+	return true
+}
+
+// readOptional reads the fields that the mask selects, and returns where they end.
+func (d *difference) readOptional(b *Base, stored []byte, at int) int {
+	mask, v := stored[maskAt], uint64(0)
+	if mask&hasQueue != 0 {
+		v, at = uvarint(stored, at)
+		d.queue = zigzag(v)
+	}
+	if mask&hasFlag != 0 {
+		v, at = uvarint(stored, at)
+		d.flag = zigzag(v)
+	}
+	if mask&hasBornTime != 0 {
+		v, at = uvarint(stored, at)
+		d.bornTime = zigzag(v)
+	}
+	if mask&hasBornHost != 0 {
+		from := at
+		at += b.timeAt - bornHostAt
+		if at <= len(stored) {
+			d.bornHost = stored[from:at]
 		}
 	}
-	prefix, suffix, baseProps := in.unsigned(), in.unsigned(), uint64(len(b.tail)-b.propsAt)
-	d.middle = in.take(in.unsigned())
-	d.body = in.take(in.unsigned())
-	d.prefix, d.suffix, d.size = int(prefix), int(suffix), in.at
-	return !in.bad && mask < 2*hasBornHost && prefix <= baseProps && suffix <= baseProps-prefix && len(d.middle) <= maxMiddle && len(d.body) <= maxBody
+	return at
 }
 
 func (d *difference) properties() int { return d.prefix + len(d.middle) + d.suffix }
@@ -217,44 +244,20 @@ func (b *Base) Expand(dst, stored []byte) (_ []byte, size int) {
 	return dst, d.size
 }
 
-// fields decodes the fields of a member. After an error it returns zeros.
-type fields struct {
-	stored []byte
-	at     int
-	bad    bool
-}
-
-func (f *fields) unsigned() uint64 {
-	if f.at < len(f.stored) && f.stored[f.at] < 0x80 {
-		f.at++
-		return uint64(f.stored[f.at-1])
+// uvarint decodes the number at b[at:], and returns the index behind it. After an error, that index is beyond b. Unlike binary.Uvarint,
+// the function is inlined.
+func uvarint(b []byte, at int) (v uint64, next int) {
+	for shift := 0; uint(at) < uint(len(b)) && shift < 64; shift += 7 {
+		c := b[at]
+		v |= uint64(c&0x7F) << (shift & 63)
+		if at++; c < 0x80 {
+			return v, at
+		}
 	}
-	return f.long()
+	return 0, len(b) + 1
 }
 
-func (f *fields) long() uint64 {
-	v, n := binary.Uvarint(f.stored[f.at:])
-	if n <= 0 {
-		f.bad = true
-		return 0
-	}
-	f.at += n
-	return v
-}
-
-func (f *fields) signed() int64 {
-	v := f.unsigned()
-	return int64(v>>1) ^ -int64(v&1)
-}
-
-func (f *fields) take(n uint64) []byte {
-	if n > uint64(len(f.stored)-f.at) {
-		f.bad = true
-		return nil
-	}
-	f.at += int(n)
-	return f.stored[f.at-int(n) : f.at : f.at]
-}
+func zigzag(v uint64) int64 { return int64(v>>1) ^ -int64(v&1) }
 
 func commonPrefix(a, b []byte) (n int) {
 	most := min(len(a), len(b))

@@ -121,9 +121,11 @@ func FuzzDamagedBytes(f *testing.F) {
 		}
 		var m Measurer
 		for s := NewStream(stored, nil); ; {
-			if _, err := s.Next(); err != nil {
+			r, err := s.Next()
+			if err != nil {
 				break
 			}
+			require.Len(t, patched(s, r).Properties, len(r.Properties))
 			require.True(t, m.Next(stored[m.Stored:]))
 		}
 	})
@@ -135,10 +137,51 @@ func TestASmallBatchedMessageTakesAThird(t *testing.T) {
 	require.Equal(t, 116, len(stored)/96)
 }
 
+// patched completes the record that a stream has just returned.
+func patched(s *Stream, r *message.Record) message.Record {
+	whole := *r
+	whole.Properties = s.Patch.Apply(nil, r.Properties)
+	return whole
+}
+
+func FuzzStream(f *testing.F) {
+	for seed := range uint64(40) {
+		f.Add(seed, []byte("0\x01\x02A"))
+	}
+	f.Fuzz(func(t *testing.T, seed uint64, alphabet []byte) {
+		records, rng := batch(60, 20), rand.New(rand.NewPCG(seed, 0))
+		for i := range records {
+			for n := rng.IntN(3); n > 0 && len(alphabet) > 0; n-- {
+				records[i].Properties[rng.IntN(50)] = alphabet[rng.IntN(len(alphabet))]
+			}
+		}
+		stored, _ := pack(records)
+		s := NewStream(stored, nil)
+		for _, want := range records {
+			got, err := s.Next()
+			require.NoError(t, err)
+			require.Equal(t, want.Properties, patched(s, got).Properties)
+			require.Equal(t, withoutKey(want.Properties), withoutKey(got.Properties), "only the unique key needs the patch")
+		}
+	})
+}
+
+func withoutKey(properties []byte) (list []string) {
+	for name, value := range message.Properties(properties) {
+		if string(name) != message.PropertyUniqueKey {
+			list = append(list, string(name), string(value))
+		}
+	}
+	return list
+}
+
 func TestAStreamHasTheFieldsOfItsRecords(t *testing.T) {
 	records := batch(300, 100)
 	for i := range records {
 		records[i].QueueID, records[i].Flag, records[i].BornTime = int32(i%3), int32(-i), 17e11+int64(i%7)
+		if i%10 == 5 {
+			records[i].Properties = append(records[i].Properties, "TAGS\x01a\x02"...)
+		}
 	}
 	stored, classic := pack(records)
 	var m Measurer
@@ -154,9 +197,11 @@ func TestAStreamHasTheFieldsOfItsRecords(t *testing.T) {
 		got, err := s.Next()
 		require.NoError(t, err)
 		want.BodyCRC = got.BodyCRC
-		require.Equal(t, &want, got)
+		require.Equal(t, want, patched(s, got))
 	}
+	require.False(t, s.More())
 	require.Len(t, s.properties, m.Properties)
+	require.Equal(t, 30*(len(records[0].Properties)+7), m.Properties, "only the members with a further property are copied")
 	_, err := NewStream(stored[len(classic[0]):], nil).Next()
 	require.ErrorIs(t, err, ErrMalformed, "a member comes first")
 }

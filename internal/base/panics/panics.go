@@ -94,7 +94,18 @@ func Parallel(n, goroutines int, f func(i int)) {
 	var workers Group
 	defer workers.Wait()
 	for range min(n, goroutines) - 1 {
-		workers.Go(work)
+		workers.Go(func() {
+			growStack(0)
+			work()
+		})
 	}
 	work()
+}
+
+// growStack enlarges a new goroutine's stack at once. Deep in a request, the runtime would copy and adjust all frames several times.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [12 << 10]byte
+	return frame[i]
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,7 @@ type Conn struct {
 	cancelWaits               context.CancelFunc
 	tasks                     panics.Tasks
 	input                     *bufio.Reader
+	writing                   sync.Mutex // held while a frame is written
 
 	signInTimer  *time.Timer  // closes the connection unless the client signs in within SignInTimeout; may be nil
 	anonymous    atomic.Bool  // the client must sign in, and has not yet

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 const (
@@ -128,18 +129,28 @@ func (c *Conn) reserveMemoryAndRead(f *Frame, size FrameSize) error {
 	return c.toTimeoutError(err, readTimeout, transferTimeout(size.Bytes))
 }
 
-// WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory reservation of the request that
-// the frame answers, and may be nil. If other requests are waiting for memory and the client reads too slowly, the write is interrupted
+// WriteFrame writes the parts of a frame, with a deadline that depends on their size. reservation is the memory reservation of the request
+// that the frame answers, and may be nil. If other requests are waiting for memory and the client reads too slowly, the write is interrupted
 // before the deadline.
-func (c *Conn) WriteFrame(reservation *memory.Reservation, frame []byte) error {
-	c.SetWriteDeadline(time.Now().Add(transferTimeout(len(frame))))
+func (c *Conn) WriteFrame(reservation *memory.Reservation, parts ...[]byte) error {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	c.SetWriteDeadline(time.Now().Add(transferTimeout(size)))
 	if c.interrupted.Load() { // checked last, because SetWriteDeadline may have overwritten the deadline that Interrupt set
 		return c.toTimeoutError(os.ErrDeadlineExceeded, writeTimeout, 0)
 	}
-	reservation.Transfer(len(frame))
+	reservation.Transfer(size)
 	defer reservation.Transferred()
-	_, err := c.Write(frame)
-	return c.toTimeoutError(err, writeTimeout, transferTimeout(len(frame)))
+	return c.toTimeoutError(c.write(parts), writeTimeout, transferTimeout(size))
+}
+
+// write keeps the frames of concurrent writers apart.
+func (c *Conn) write(parts [][]byte) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return remoting.WriteParts(c.Conn, parts)
 }
 
 func transferTimeout(bytes int) time.Duration {

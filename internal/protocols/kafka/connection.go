@@ -57,7 +57,7 @@ func (c *connection) answer(f *frontend.Frame) (pause time.Duration, err error) 
 	f.ReleaseBuffer()
 	defer call.buffers.Release()
 	if len(out) > 0 {
-		err = cmp.Or(err, c.WriteFrame(f.Memory, out))
+		err = cmp.Or(err, c.WriteFrame(f.Memory, out...))
 	}
 	return call.throttle, err
 }

@@ -10,9 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/overflow"
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
@@ -31,6 +33,10 @@ const (
 	firstBatchBytes = 16 << 10
 	// limitedPause is the throttle time of a fetch that a rate limit has left empty.
 	limitedPause = 50 * time.Millisecond
+
+	// A shard is read in pieces, so that the records are still in the processor's cache when they are converted. After the first piece,
+	// each is taken from at most pieceReads partitions, of which the first has space for at least minPieceBytes.
+	pieceBytes, pieceReads, minPieceBytes = 256 << 10, 64, 64 << 10
 
 	maxUnpacked = 64 << 20 // of a body that a RocketMQ producer has compressed
 	// headerCompression names the compression of a body that cannot be unpacked.
@@ -56,6 +62,7 @@ type fetching struct {
 	failed         bool // a partition has an error, which ends the wait too
 	appendTime     bool // of the partition that is being added
 	record         batch.Record
+	space          []byte // empty, with the capacity for further batches
 }
 
 func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
@@ -66,6 +73,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	ctx, cancel := c.frame.ContextUntilDisconnect()
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes)}
+	c.batches = fetchedBatches{}
 	f.plan(in, out)
 	until, minBytes := time.Now().Add(min(millis(in.MaxWaitMillis), maxFetchWait)), min(int(in.MinBytes), f.maxBytes)
 	elements := len(in.Topics)
@@ -87,7 +95,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if f.limited && f.size == 0 {
 		c.slowDown(limitedPause)
 	}
-	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), c.sizeHint+f.size
+	out.ThrottleMillis = c.throttleMillis()
 }
 
 // plan makes the response without records, and groups its partitions by shard.
@@ -99,7 +107,7 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		for i, p := range t.Partitions {
 			part := &answer.Partitions[i]
 			part.Default()
-			part.Partition, part.HighWatermark, part.RecordBatches = p.Partition, -1, []byte{} // librdkafka refuses null
+			part.Partition, part.HighWatermark = p.Partition, -1
 			at, err := f.locateHere(found, p.Partition)
 			part.ErrorCode = f.fail(ofPartition, err)
 			if err != nil {
@@ -118,32 +126,52 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 
 // read adds what a shard has now.
 func (f *fetching) read(ctx context.Context, s *shardFetch) {
-	ctx, release := memory.Part(ctx)
-	defer release()
-	all, err := f.session.Fetch(ctx, s.shard, f.request(s))
-	for i, out := range s.outs {
-		failure := err
-		if err == nil {
-			f.appendTime = s.appendTimes[i]
-			failure = f.add(ctx, &s.reads[i], &all[i], out)
-			all[i].Buffers.Release()
-		}
-		f.failed = f.failed || failure != nil
-		if len(out.RecordBatches) == 0 { // otherwise the next fetch finds the error
-			out.ErrorCode = f.fail(ofPartition, failure)
+	for from, to := 0, len(s.reads); from < to; to = min(from+pieceReads, len(s.reads)) {
+		isLast := f.maxBytes-f.size <= pieceBytes
+		from = f.readPiece(ctx, s, from, to)
+		if isLast || f.size >= f.maxBytes {
+			return
 		}
 	}
 }
 
-// request returns what to read from a shard. While the response is empty, that is enough for its first batch.
-func (f *fetching) request(s *shardFetch) *broker.FetchRequest {
-	r := &broker.FetchRequest{Reads: s.reads, MaxBytes: f.maxBytes - f.size}
+// readPiece adds records of the partitions with the indexes [from, to). It returns the index of the partition that is to be read next.
+func (f *fetching) readPiece(ctx context.Context, s *shardFetch, from, to int) (next int) {
+	ctx, release := memory.Part(ctx)
+	defer release()
+	reads, moved := s.reads[from:to], false
+	all, err := f.session.Fetch(ctx, s.shard, f.request(reads))
+	next = to
+	for i, out := range s.outs[from:to] {
+		failure := err
+		if err == nil {
+			read, got, before := &reads[i], &all[i], reads[i].Offset
+			f.appendTime = s.appendTimes[from+i]
+			failure = f.add(ctx, read, got, out)
+			got.Buffers.Release()
+			moved = moved || read.Offset != before
+			hasSpace := read.MaxBytes >= minPieceBytes || len(f.batches[out]) == 0
+			if moved && failure == nil && !got.Held && read.Offset < got.End && hasSpace {
+				next = min(next, from+i)
+			}
+		}
+		f.failed = f.failed || failure != nil
+		if len(f.batches[out]) == 0 { // otherwise the next fetch finds the error
+			out.ErrorCode = f.fail(ofPartition, failure)
+		}
+	}
+	return next
+}
+
+// request returns the next piece to read. While the response is empty, that is enough for its first batch.
+func (f *fetching) request(reads []broker.QueueRead) *broker.FetchRequest {
+	r := &broker.FetchRequest{Reads: reads, MaxBytes: min(f.maxBytes-f.size, pieceBytes), Packed: true}
 	if f.size > 0 {
 		return r
 	}
 	r.MaxBytes = max(r.MaxBytes, firstBatchBytes)
-	if slices.ContainsFunc(s.reads, func(read broker.QueueRead) bool { return read.MaxBytes < firstBatchBytes }) {
-		r.Reads = slices.Clone(s.reads)
+	if slices.ContainsFunc(reads, func(read broker.QueueRead) bool { return read.MaxBytes < firstBatchBytes }) {
+		r.Reads = slices.Clone(reads)
 		for i := range r.Reads {
 			r.Reads[i].MaxBytes = max(r.Reads[i].MaxBytes, firstBatchBytes)
 		}
@@ -166,46 +194,45 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 		f.full = true
 		return nil
 	}
-	before, first := len(out.RecordBatches), got.Next-1 // a batch without records takes its consumer past a gap
+	first := got.Next - 1 // a batch without records takes its consumer past a gap
 	if len(got.Records) > 0 {
 		first = message.QueueOffset(binary.BigEndian.Uint64(got.Records[0][message.RecordQueueOffsetAt:]))
 	}
-	e := batch.NewEncoder(f.withSpace(out.RecordBatches, got.Records), first)
+	e := batch.NewEncoder(f.spaceFor(got.Bytes), first)
 	next, err := f.convert(ctx, e, got, min(read.MaxBytes, f.maxBytes-f.size))
 	if err != nil {
 		return err
 	}
-	out.RecordBatches = e.Finish(next)
-	size := len(out.RecordBatches) - before
+	encoded := e.Finish(next)
+	size := len(encoded)
+	f.batches[out], f.space = append(f.batches[out], encoded), encoded[size:]
 	f.memory.Add(int64(size))
 	f.size, read.MaxBytes, read.Offset = f.size+size, read.MaxBytes-size, next
 	f.full = f.full || read.MaxBytes <= 0
 	return nil
 }
 
-// withSpace returns the batches of a partition with the capacity for further records, which are larger as they are stored.
-func (f *fetching) withSpace(batches []byte, stored [][]byte) []byte {
-	size := len(batches)
-	for _, run := range stored {
-		size += len(run)
+// spaceFor returns an empty slice with the capacity for a batch of records, which are larger in the classic encoding.
+func (f *fetching) spaceFor(classicBytes int) []byte {
+	const maxSpare = 1 << 20
+	if size := classicBytes + batch.HeadBytes; size > cap(f.space) {
+		f.space = f.buffers.Take(max(size, min(2*f.size, maxSpare)))[:0]
 	}
-	if size <= cap(batches) {
-		return batches
-	}
-	return append(f.buffers.Take(size)[:0], batches...)
+	return f.space
 }
 
 // convert adds records until the batch has so many bytes, and returns the offset at which to go on.
 func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fetched, maxBytes int) (message.QueueOffset, error) {
-	var r message.Record
+	var scratch buffers.Set
+	defer scratch.Release()
 	empty, firstStored := e.Total(), int64(0)
-	for _, run := range got.Records {
-		for len(run) > 0 {
-			n, err := r.Parse(run)
+	for _, stored := range got.Records {
+		hasBaseLabels := false // f.record has the key and the headers of the stream's base
+		for records := packed.NewStream(stored, scratch.Take(min(got.Bytes, pieceBytes))[:0]); records.More(); {
+			r, err := records.Next()
 			if err != nil {
 				return 0, err
 			}
-			run = run[n:]
 			if e.Total() == empty {
 				firstStored = r.StoreTime
 			}
@@ -213,9 +240,13 @@ func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fe
 			if e.Total() > empty && (e.Total() >= maxBytes && !inFirstBatch || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
 				return r.QueueOffset, nil
 			}
-			if err := f.setRecord(ctx, overflow.Whole(&r)); err != nil {
+			sharesLabels := records.Patch != packed.KeyPatch{} && r.SysFlag&message.FlagCompressed == 0 && len(r.Body) > 0
+			if sharesLabels && hasBaseLabels {
+				f.record.Value = r.Body
+			} else if err := f.setRecord(ctx, overflow.Whole(r)); err != nil {
 				return 0, err
 			}
+			hasBaseLabels = sharesLabels
 			if f.appendTime {
 				e.AddAppended(r.QueueOffset, r.StoreTime, &f.record)
 			} else {

@@ -117,10 +117,11 @@ type call struct {
 	clientID string
 	caughtUp *error // the result of catchUp, once it has run
 
-	silent   bool        // the request gets no response
-	closing  error       // why the connection ends after the response, if it does
-	sizeHint int         // of the response, in bytes
-	buffers  buffers.Set // of the response
+	silent   bool           // the request gets no response
+	closing  error          // why the connection ends after the response, if it does
+	sizeHint int            // of the response, in bytes
+	buffers  buffers.Set    // of the response
+	batches  fetchedBatches // of a fetch response, or nil
 
 	mu       sync.Mutex // guards the following
 	code     code.Code  // the first error
@@ -146,10 +147,14 @@ func (c *call) waitingForGroup(elements int) (context.Context, context.CancelFun
 	return ctx, func() { stop(); cancel() }
 }
 
-// serve returns the frame of the response, if there is one. After an error the connection ends.
-func (c *call) serve() ([]byte, error) {
+// serve returns the parts of the response's frame, if there is one. After an error the connection ends.
+func (c *call) serve() ([][]byte, error) {
 	if c.signIn.underWay() && c.signIn.bareTokens {
-		return c.serveBareToken()
+		out, err := c.serveBareToken()
+		if len(out) == 0 {
+			return nil, err
+		}
+		return [][]byte{out}, err
 	}
 	in := wire{rest: c.frame.Bytes[sizeBytes:]}
 	key, version, correlation := kmsg.Key(in.int16()), in.int16(), in.int32()
@@ -212,17 +217,27 @@ func (c *call) decode(request kmsg.Request, in *wire) error {
 
 var errLongString = errors.New("a string has more than 32,767 bytes, which is the limit of Kafka's protocol")
 
-func (c *call) encode(correlation int32, response kmsg.Response) ([]byte, error) {
+func (c *call) encode(correlation int32, response kmsg.Response) ([][]byte, error) {
 	out := binary.BigEndian.AppendUint32(c.buffers.Take(256 + c.sizeHint)[:4], uint32(correlation))
 	if response.IsFlexible() && kmsg.Key(response.Key()) != kmsg.ApiVersions {
 		out = append(out, 0) // no tagged fields
 	}
-	if out = response.AppendTo(out); out == nil {
+	var parts [][]byte
+	if fetched, ok := response.(*kmsg.FetchResponse); ok && c.batches != nil {
+		parts = c.batches.appendResponse(out, fetched)
+	} else if parts = [][]byte{response.AppendTo(out)}; parts[0] == nil {
 		return nil, frontend.BadRequest(fmt.Errorf("write the response %s: %w", kmsg.NameForKey(response.Key()), errLongString))
 	}
-	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-	c.memory.Add(int64(len(out)))
-	return out, nil
+	size, copied := 0, 0
+	for i, part := range parts {
+		size += len(part)
+		if i%2 == 0 { // the others are batches, whose memory the fetch has counted
+			copied += len(part)
+		}
+	}
+	binary.BigEndian.PutUint32(parts[0], uint32(size-sizeBytes))
+	c.memory.Add(int64(copied))
+	return parts, nil
 }
 
 // reserve takes the memory for so many elements of a response, which a short request may ask for again and again.

@@ -49,3 +49,12 @@ func (c *replayConn) CloseWrite() error {
 	}
 	return nil
 }
+
+// WriteParts writes several slices to a connection that a server has handed over; to a plain one with one system call. It consumes parts.
+func WriteParts(c net.Conn, parts net.Buffers) error {
+	for wrapper, ok := c.(*replayConn); ok; wrapper, ok = c.(*replayConn) {
+		c = wrapper.Conn
+	}
+	_, err := parts.WriteTo(c)
+	return err
+}

@@ -163,7 +163,7 @@ func TestBadBatchesAreRefused(t *testing.T) {
 		"two batches":    {slices.Concat(good, good), ErrInvalid},
 		"no records":     {kafkatest.Values().Bytes(), ErrInvalid},
 		"more records":   {kafkatest.Seal(append(bytes.Clone(good), 0)), ErrInvalid},
-		"offsets":        {kafkatest.Seal(with(headBytes+3, 2)), ErrInvalid},
+		"offsets":        {kafkatest.Seal(with(HeadBytes+3, 2)), ErrInvalid},
 		"compression":    {kafkatest.Seal(with(crcEnd+1, 5)), ErrCompression},
 		"transaction":    {kafkatest.Seal(with(crcEnd+1, 0x10)), ErrTransaction},
 		"no sequence":    {kafkatest.Seal(with(producerAt, 0)), ErrInvalid},
@@ -195,7 +195,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(b.Bytes())
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if len(raw) >= headBytes {
+		if len(raw) >= HeadBytes {
 			kafkatest.Seal(raw)
 		}
 		d, err := decoder.Decode(nil, raw)

@@ -24,6 +24,9 @@ var (
 	ErrTransaction = errors.New("the batch is part of a transaction")
 )
 
+// HeadBytes is the size of a batch without its records.
+const HeadBytes = 61
+
 // The layout of a batch, in bytes from its start.
 const (
 	lengthAt   = 8
@@ -32,7 +35,6 @@ const (
 	crcAt      = 17
 	crcEnd     = 21 // the checksum covers all from here
 	producerAt = 43
-	headBytes  = 61
 
 	magic = 2
 
@@ -68,7 +70,7 @@ type Numbering struct {
 
 // NumberingOf reads the producer's numbering from the header of a batch, without checking the batch.
 func NumberingOf(raw []byte) Numbering {
-	if len(raw) < headBytes {
+	if len(raw) < HeadBytes {
 		return Numbering{Producer: -1}
 	}
 	be, b := binary.BigEndian, raw[producerAt:]
@@ -152,7 +154,7 @@ func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 		return head, ErrFormat
 	case len(raw) <= magicAt || int(int32(binary.BigEndian.Uint32(raw[lengthAt:]))) > len(raw)-lengthEnd:
 		return head, fmt.Errorf("%w: it is missing or cut off", ErrInvalid)
-	case len(raw) < headBytes || raw[magicAt] != magic || head.ReadFrom(raw) != nil:
+	case len(raw) < HeadBytes || raw[magicAt] != magic || head.ReadFrom(raw) != nil:
 		return head, fmt.Errorf("%w: its head is damaged", ErrCorrupt)
 	case int(head.Length)+lengthEnd != len(raw):
 		return head, fmt.Errorf("%w: a request has exactly one batch for a partition", ErrInvalid)

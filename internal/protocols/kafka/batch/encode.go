@@ -27,7 +27,7 @@ func NewEncoder(dst []byte, first message.QueueOffset) *Encoder {
 			FirstOffset: int64(first), PartitionLeaderEpoch: -1, Magic: magic, FirstTimestamp: -1, MaxTimestamp: -1,
 			ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		},
-		bytes: append(dst, make([]byte, headBytes)...), start: len(dst),
+		bytes: append(dst, make([]byte, HeadBytes)...), start: len(dst),
 	}
 }
 
