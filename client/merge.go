@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"sync"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/client/internal/merge"
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -25,9 +27,12 @@ func (send *pendingSend) topicAndBroker() merge.Target {
 	return merge.Target{Topic: send.topic, Broker: send.to.Name}
 }
 
+// compressedBodies has buffers for a body between its compression and its copy into a batch.
+var compressedBodies = sync.Pool{New: func() any { return new([merge.MaxMessageBytes]byte) }}
+
 // tryAppendToPendingBatch tries to add an asynchronously sent message to a batch that is waiting to be sent, without allocating a
-// pendingSend. It reports whether the message was added. It returns false if adding would block, or if the message needs compression, a
-// custom Picker, tracing or observers.
+// pendingSend. It reports whether the message was added. It returns false if adding would block, or if the message needs a custom
+// Picker, tracing or observers.
 func (p *Producer) tryAppendToPendingBatch(ctx context.Context, m *Message, done func(Sent, error)) bool {
 	// The topic name needs no validation, because the message can only join a batch whose first message had the same, valid topic.
 	if !p.merger.Busy() || m == nil || len(m.Body) >= p.appendBodySizeLimit || m.checkFieldsExceptTopic() != nil {
@@ -44,6 +49,18 @@ func (p *Producer) tryAppendToPendingBatch(ctx context.Context, m *Message, done
 		at = p.pinnedQueueOneBasedIndex(m, r, false)
 		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
+	if with := compressionSysFlags[p.o.compression]; with != 0 && len(m.Body) >= p.o.compressThreshold {
+		key.SysFlag = with
+		if m.isDelayed() || !p.merger.IsOpen(key) { // the body would be compressed twice
+			return false
+		}
+		space := compressedBodies.Get().(*[merge.MaxMessageBytes]byte) //nolint:forcetypeassert // nothing else is in the pool
+		defer compressedBodies.Put(space)
+		var err error
+		if msg.Body, key.SysFlag, err = compress.PackInto(space[:], m.Body, with); err != nil {
+			return false
+		}
+	}
 	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
 		return p.merger.Add(key, c, "", &msg, mergedBatchEntry{ctx: ctx, done: done, requiredQueue: at})
 	})
@@ -56,9 +73,9 @@ func (p *Producer) batchAppendBodySizeLimit() int {
 		return 0
 	}
 	if p.o.externalBodyThreshold > 0 {
-		return min(merge.MaxMessageBytes, p.o.compressThreshold, p.o.externalBodyThreshold)
+		return min(merge.MaxMessageBytes, p.o.externalBodyThreshold)
 	}
-	return min(merge.MaxMessageBytes, p.o.compressThreshold)
+	return merge.MaxMessageBytes
 }
 
 // tryMergeIntoBatch tries to combine an asynchronous send with others into one request, and reports whether the send was added to a batch.
@@ -155,7 +172,7 @@ func (p *Producer) splitMergedBatch(batch *pendingSend) (parts []*pendingSend) {
 			send = p.allocSend()
 			send.messageCopy, send.bodyBuffer, send.props = Message{Topic: batch.m.Topic, Flag: flag}, append(send.bodyBuffer, body...), append(send.props, properties...)
 			send.m, send.topic, send.id, send.body, send.count, send.ctx, send.done = &send.messageCopy, batch.topic, string(id), send.bodyBuffer, 1, s.ctx, s.done
-			send.requiredQueue, send.born, send.attemptStart = s.requiredQueue, batch.born, batch.attemptStart
+			send.requiredQueue, send.born, send.attemptStart, send.sysFlag = s.requiredQueue, batch.born, batch.attemptStart, batch.sysFlag
 			send.reservation.Bytes, send.reservation.Messages, send.reservation.Cohort = send.sizeBytes(), 1, batch.reservation.Cohort
 		}
 		send.sequencer, send.number = batch.sequencer, batch.number+int64(i)

@@ -483,3 +483,50 @@ func (c rewriter) Write(b []byte) (int, error) {
 	}
 	return c.Conn.Write(changed)
 }
+
+func TestCompressedAndPlainBodiesOfAKeyKeepTheirOrder(t *testing.T) {
+	srv := serverWith(t, 3)
+	b := newBurster(t, srv.Addr(), client.Compress(client.LZ4, 500))
+	b.untilMerged()
+	for i := range 3000 {
+		m := b.message()
+		if i%7 < 3 {
+			m.Body = append(m.Body, strings.Repeat(" ", 1000)...)
+		}
+		b.send(t.Context(), m)
+	}
+	require.NoError(t, b.Flush(within(t)))
+	require.Empty(t, b.errs)
+	last := map[int]string{}
+	for _, m := range srv.Messages("T") {
+		require.Greater(t, m.Keys, last[m.Queue])
+		last[m.Queue] = m.Keys
+	}
+}
+
+// The topic begins to deduplicate, so the server refuses merged batches, and their messages are sent alone.
+func TestCompressedBodiesAreReadAfterAMergeAndAfterItsRefusal(t *testing.T) {
+	for _, with := range []client.Compression{client.ZLIB, client.LZ4, client.ZSTD} {
+		srv := serverWith(t, 1)
+		b := newBurster(t, srv.Addr(), client.Compress(with, 0))
+		b.unordered = true
+		b.untilMerged()
+		padded := func() {
+			for range 500 {
+				m := b.message()
+				m.Body = append(m.Body, strings.Repeat(" ", 1000)...)
+				b.send(t.Context(), m)
+			}
+			require.NoError(t, b.Flush(within(t)))
+		}
+		padded()
+		srv.CreateTopic("T", 1, "dedup=unique-key")
+		padded()
+		_, s := consume(t, b.client, "G", client.Subscribe("T", "tag"), client.FromFirst())
+		b.requireDelivered(func() []*client.Delivery {
+			d := *s.next(t)
+			d.Body = bytes.TrimSpace(d.Body)
+			return []*client.Delivery{&d}
+		})
+	}
+}

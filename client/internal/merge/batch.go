@@ -73,7 +73,8 @@ type Batch[T any] struct {
 	Offsets []int64 // the offset of each member with its own queue, from the response
 
 	cohort     any
-	limit      int // of Body
+	limit      int   // of Body
+	sysFlag    int32 // of its key
 	borrowers  atomic.Int32
 	giveBack   func()
 	underused  int // uses in a row that needed little of Body's memory

@@ -32,6 +32,15 @@ type Key struct {
 	SysFlag int32  // names the compression of each body
 }
 
+// slot returns the key under which the newest batch of k is open. Messages that name their queues have one slot for all compressions,
+// because a message that joined an older batch would overtake those in a newer one.
+func (k Key) slot() Key {
+	if k.Broker != "" {
+		k.SysFlag = 0
+	}
+	return k
+}
+
 // Merger merges the messages of one producer, which keeps a T for each message. It is safe for concurrent use.
 type Merger[T any] struct {
 	send     func(*Batch[T])
@@ -44,7 +53,7 @@ type Merger[T any] struct {
 	mu      sync.Mutex        // guards the following
 	limits  map[Target]int    // of a batch, in bytes
 	waiting []*Batch[T]       // in the order of their first members
-	open    map[Key]*Batch[T] // the last waiting batch of each key
+	open    map[Key]*Batch[T] // the last waiting batch of each slot
 	last    *Batch[T]         // open[lastKey], which saves the lookup
 	lastKey Key
 	count   int // messages that wait
@@ -86,6 +95,14 @@ func (m *Merger[T]) Busy() bool { return m.busy.Load() }
 // Crowded reports whether the producer has just sent many messages at once. Its next burst is then merged from the first message on.
 func (m *Merger[T]) Crowded() bool { return m.crowded.Load() }
 
+// IsOpen reports whether a batch waits for the messages of a key.
+func (m *Merger[T]) IsOpen(key Key) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	b := m.open[key.slot()]
+	return b != nil && b.sysFlag == key.SysFlag
+}
+
 // Add copies a message into the waiting batch of its key. If that is full, of another cohort or missing, the message begins a batch for a broker,
 // provided that one is named and allows it.
 func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member T) bool {
@@ -95,15 +112,15 @@ func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.last == nil || m.lastKey != key {
-		m.last, m.lastKey = m.open[key], key
+	if slot := key.slot(); m.last == nil || m.lastKey != slot {
+		m.last, m.lastKey = m.open[slot], slot
 	}
-	if b := m.last; b == nil || b.cohort != cohort || len(b.Body)+size+MemberBytes > b.limit {
+	if b := m.last; b == nil || b.sysFlag != key.SysFlag || b.cohort != cohort || len(b.Body)+size+MemberBytes > b.limit {
 		limit := m.limits[Target{key.Topic, broker}]
 		if limit == 0 {
 			return false
 		}
-		m.begin(cohort, limit)
+		m.begin(cohort, limit, key.SysFlag)
 	}
 	m.last.add(msg, member, key.Broker != "")
 	if m.count++; m.count == maxWaiting {
@@ -113,9 +130,9 @@ func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member
 }
 
 // begin opens a batch for lastKey. mu is held.
-func (m *Merger[T]) begin(cohort any, limit int) {
+func (m *Merger[T]) begin(cohort any, limit int, sysFlag int32) {
 	b := m.unused.Get().(*Batch[T]) //nolint:forcetypeassert // nothing else is in the pool
-	b.cohort, b.limit = cohort, limit
+	b.cohort, b.limit, b.sysFlag = cohort, limit, sysFlag
 	m.last, m.open[m.lastKey], m.waiting = b, b, append(m.waiting, b)
 	if !m.running {
 		m.running = true
