@@ -26,7 +26,7 @@ TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare fuzz lint site tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main fuzz lint site tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -105,6 +105,9 @@ bench: build ## run the loads of metaq bench suite, and measure the footprint of
 compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns; ARGS=-h lists the flags
 	GOWORK=off $(GO) -C test/compare build -o ../../bin/
 	@bin/compare $(ARGS)
+
+compare-main: ## the main goals against Kafka and an early release, in about 18 minutes; ARGS='-rounds 5' takes 28
+	$(MAKE) compare ARGS="-goals main -sustained 4s -duration 2s -warm 8s -baseline $$(scripts/released 52fa6c68) $(ARGS)"
 
 fuzz: ## run each fuzz target for FUZZTIME (60s)
 	@FUZZTIME='$(FUZZTIME)' scripts/fuzz

@@ -22,7 +22,7 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 	require.NoError(t, err)
 
 	o, err := parseFlags([]string{
-		"-metaq", metaq, "-json", raw, "-rounds", "1", "-duration", "60ms", "-sustained", "60ms", "-loads", "all", "-window", "16", "-targets", "metaq-async,classic-async,baseline-async",
+		"-metaq", metaq, "-json", raw, "-rounds", "1", "-duration", "60ms", "-sustained", "60ms", "-loads", "all", "-window", "16", "-targets", "metaq-async,classic-async,baseline-classic-async",
 	})
 	require.NoError(t, err)
 	c, err := newComparison(o, t.Output())
@@ -45,7 +45,7 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 			require.Len(t, list, 1, "%s on %s", l, target)
 			require.Positive(t, list[0].ClientCPU, "%s on %s", l, target)
 			require.Positive(t, list[0].ServerMiB, "%s on %s", l, target)
-			require.Equal(t, l.timed(), list[0].P50 > 0, "%s on %s", l, target)
+			require.Equal(t, l.batch > 0 || l.rate > 0 || l.consume == meanwhile && target == "classic-async", list[0].P50 > 0, "%s on %s", l, target)
 		}
 	}
 	report(&again, records, o.against)
@@ -70,7 +70,7 @@ func TestRatiosAreTakenWithinRounds(t *testing.T) {
 	for _, want := range []string{
 		"- kafka failed in round 4 of together-1k: refused",
 		"| metaq-async | 3,000 (1,000 to 9,000) | 1.50 (0.50 to 2.00) |",
-		"| metaq-async to kafka | 1.50 (0.50 to 2.00) | ≥ 1.3, met | 3 |",
+		"| metaq-async to kafka | 1.50 (0.50 to 2.00) | ≥ 1.4, met | 3 |",
 		"| Producers and a consumer, 1 KiB | Kafka | 2,000 | 4,000 | 1.50 (0.50 to 2.00) |",
 		"| classic-async to wire | 5.00 (5.00 to 5.00) | ≤ 4, missed | 1 |",
 	} {
@@ -97,14 +97,16 @@ func TestAChartShowsTheMedianAndTheRange(t *testing.T) {
 }
 
 func TestEveryGoalHasItsTurns(t *testing.T) {
-	c, err := newComparison(options{targets: "all", loads: "all", goalsOnly: true, baseline: "earlier"}, t.Output())
+	c, err := newComparison(options{targets: "all", goals: "all", baseline: "earlier"}, t.Output())
 	require.NoError(t, err)
 	var turns []string
 	for _, turn := range c.turns {
 		turns = append(turns, turn.load.name+" "+turn.target.name)
 	}
-	for _, g := range goals {
-		require.Subset(t, turns, []string{g.load + " " + g.target, g.load + " " + g.against})
+	for _, set := range goalSets {
+		for _, g := range set.goals {
+			require.Subset(t, turns, []string{g.load + " " + g.target, g.load + " " + g.against})
+		}
 	}
 	c, err = newComparison(options{targets: "all", loads: "all"}, t.Output())
 	require.NoError(t, err)

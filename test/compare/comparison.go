@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,17 +49,15 @@ func (j job) warmUp() time.Duration { return min(j.duration/3, 5*time.Second) }
 
 func newComparison(o options, progress io.Writer) (*comparison, error) {
 	chosenTargets, err1 := choose("target", targets, o.targets)
-	chosenLoads, err2 := chooseLoads(o.loads)
-	if err := errors.Join(err1, err2); err != nil {
+	chosenLoads, err2 := chooseLoads(o)
+	sets, err3 := choose("goals", goalSets, cmp.Or(o.goals, "all"))
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, err
 	}
 	c := &comparison{options: o, progress: progress, kept: map[string]*server{}}
 	for _, l := range chosenLoads {
 		for _, t := range chosenTargets {
-			needs := func(g goal) bool {
-				return g.load == l.name && (g.target == t.name || g.against == t.name) && (o.baseline != "" || !g.needsBaseline())
-			}
-			if t.runs(l) && (!o.goalsOnly || slices.ContainsFunc(goals, needs)) {
+			if t.runs(l) && (o.goals == "" || slices.ContainsFunc(sets, func(s goalSet) bool { return s.needs(turn{l, t}) })) {
 				c.turns = append(c.turns, turn{l, t})
 			}
 		}
@@ -69,7 +68,11 @@ func newComparison(o options, progress io.Writer) (*comparison, error) {
 	return c, nil
 }
 
-func chooseLoads(list string) ([]load, error) {
+func chooseLoads(o options) ([]load, error) {
+	list := cmp.Or(o.loads, "headline")
+	if o.loads == "" && o.goals != "" {
+		list = "all"
+	}
 	if list == "headline" || list == "short" {
 		return slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return l.headline() != (list == "headline") }), nil
 	}

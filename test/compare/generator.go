@@ -22,6 +22,7 @@ type generator struct {
 // benchResult has the fields of the commands produce and consume; e2e nests both.
 type benchResult struct {
 	Rate     float64 `json:"rate"`
+	Seconds  float64 `json:"seconds"`
 	Acked    int64   `json:"acked_in_total"`
 	Received int64   `json:"received_in_total"`
 	Latency  struct {
@@ -83,7 +84,7 @@ func awaitIndexed(ctx context.Context, j job, messages int64) error {
 	})
 }
 
-// bench runs one command. Processor time and messages include its warm-up; rate and latency do not.
+// bench runs one command. Processor time and messages include its warm-up, as does the rate of a load with a consumer.
 func (g generator) bench(ctx context.Context, j job, flags []string, command string) (measurement, error) {
 	servers := strings.Join(j.server.addrs, ";")
 	args := []string{"bench", command, "--server", servers, "--topic", j.topic, "--protocol", g.protocol, "--timeout", "30s", "--output", "json"}
@@ -100,11 +101,13 @@ func (g generator) bench(ctx context.Context, j job, flags []string, command str
 		return measurement{}, err
 	}
 	if r.Consume != nil {
+		// The consumer's own rate would count what it has left unread during the warm-up, but not the time in which that was sent.
 		r = *r.Consume
+		r.Rate = float64(r.Received) / (j.warmUp().Seconds() + r.Seconds)
 	}
 	m := stop(r.Acked+r.Received, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
 	m.Rate = r.Rate
-	if j.load.batch > 0 {
+	if j.load.batch > 0 || j.load.consume == meanwhile { // with a consumer, the latency is its lag
 		m.P50, m.P99, m.P999 = r.Latency.P50, r.Latency.P99, r.Latency.P999
 	}
 	return m, nil

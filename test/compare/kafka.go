@@ -87,12 +87,24 @@ func openKafka(ctx context.Context, j job) (topic, error) {
 		if err == nil && len(ends[t.name]) < j.partitions() {
 			err = errors.New("partitions are missing")
 		}
-		return errors.Join(err, ends.Error())
+		return errors.Join(err, ends.Error(), t.checkLeaders(ctx))
 	})
 	if err != nil {
 		c.Close()
 	}
 	return t, err
+}
+
+// checkLeaders fails until each node leads partitions of the topic, since leaders that move would disturb the run.
+func (t *kafkaTopic) checkLeaders(ctx context.Context) error {
+	topics, err := t.admin.ListTopics(ctx, t.name)
+	leaders := map[int32]bool{}
+	topics.EachPartition(func(p kadm.PartitionDetail) { leaders[p.Leader] = true })
+	delete(leaders, -1)
+	if err == nil && len(leaders) < t.server.brokers {
+		return fmt.Errorf("%d of %d nodes lead partitions", len(leaders), t.server.brokers)
+	}
+	return err
 }
 
 func (j job) partitions() int { return j.queues * j.server.brokers }

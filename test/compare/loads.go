@@ -31,12 +31,12 @@ type load struct {
 	size       int      // of a body, in place of the flag
 	targets    []string // that run the load
 	compressed bool     // bodies are JSON, and the clients compress them
+	cold       bool     // the server's files leave the page cache before the backlog is read
+	others     int      // further topics, which get as many messages as the one that is read, and more while it is read
 	rate       int      // of all producers together, each second; the latency is then from the producer to the consumer
 }
 
 func (l load) headline() bool { return l.size > 0 }
-
-func (l load) timed() bool { return l.batch > 0 || l.rate > 0 }
 
 type consuming int
 
@@ -51,7 +51,8 @@ func (l load) String() string { return l.name }
 var (
 	ownAndKafka = []string{"metaq-sync", "kafka", "metaq-async"}
 	readers     = []string{"kafka", "metaq-async", "metaq-reuse"}
-	javaClients = []string{"java-kafka", "java-async", "java-rocketmq"}
+	javaClients = []string{"java-kafka", "java-kafka-async", "java-async", "java-rocketmq", "java-kafka-3", "java-kafka-3-async"}
+	bothClients = []string{"kafka", "metaq-async", "kafka-async"}
 )
 
 var loads = []load{
@@ -63,9 +64,14 @@ var loads = []load{
 	{name: "pipelined-1k", title: "1 KiB: four producers", producers: 4, size: 1024, targets: append([]string{"kafka-async"}, ownAndKafka...)},
 	{name: "backlog-1k", title: "1 KiB: one consumer reads a backlog", producers: 4, consume: afterwards, size: 1024, targets: append([]string{"kafka-async"}, readers...)},
 	{name: "backlog-100", title: "100 bytes: one consumer reads a backlog", producers: 4, consume: afterwards, size: 100, targets: readers},
+	{name: "cold-1k", title: "1 KiB: a backlog that is not in the page cache", producers: 4, consume: afterwards, size: 1024, cold: true, targets: bothClients},
+	{
+		name: "cold-topics-1k", title: "1 KiB: the same for one of eight topics, beside producers", producers: 1, consume: afterwards, size: 1024,
+		cold: true, others: 7, targets: bothClients,
+	},
 	{
 		name: "json-1k", title: "1 KiB of JSON with LZ4: four producers and a consumer", producers: 4, consume: meanwhile, size: 1024, compressed: true,
-		targets: []string{"kafka", "metaq-async", "kafka-async"},
+		targets: bothClients,
 	},
 	{name: "steady-10k", title: "1 KiB at 10,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 10_000, targets: ownAndKafka},
 	{name: "steady-100k", title: "1 KiB at 100,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 100_000, targets: ownAndKafka},
@@ -110,11 +116,21 @@ type producer interface {
 // library drives a system through its Go client, in this process.
 func library(open func(context.Context, job) (topic, error)) driver {
 	return func(ctx context.Context, j job) (m measurement, err error) {
-		t, err := open(ctx, j)
-		if err != nil {
-			return m, err
+		var topics []topic
+		defer func() {
+			for _, t := range topics {
+				err = errors.Join(err, t.close(ctx))
+			}
+		}()
+		for i := range 1 + j.load.others {
+			own := j
+			own.topic += "-" + strconv.Itoa(i)
+			t, err := open(ctx, own)
+			if err != nil {
+				return m, err
+			}
+			topics = append(topics, t)
 		}
-		defer func() { err = errors.Join(err, t.close(ctx)) }()
-		return measure(ctx, j, t)
+		return measure(ctx, j, topics[0], topics[1:])
 	}
 }

@@ -17,7 +17,7 @@ import (
 // options are the flags of one comparison.
 type options struct {
 	targets, loads  string
-	goalsOnly       bool
+	goals           string
 	rounds          int
 	duration, warm  time.Duration
 	sustained       time.Duration
@@ -33,8 +33,8 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	f := flag.NewFlagSet("compare", flag.ExitOnError)
 	f.StringVar(&o.targets, "targets", "all", "some of "+strings.Join(names(targets), ","))
-	f.StringVar(&o.loads, "loads", "headline", "headline, short, all, or some of "+strings.Join(names(loads), ","))
-	f.BoolVar(&o.goalsOnly, "goals", false, "only the runs that the table of goals needs")
+	f.StringVar(&o.loads, "loads", "", "headline (the default without -goals), short, all, or some of "+strings.Join(names(loads), ","))
+	f.StringVar(&o.goals, "goals", "", "only the runs that these goals need: all, or some of "+strings.Join(names(goalSets), ","))
 	f.IntVar(&o.rounds, "rounds", 3, "how often each load runs on each target")
 	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured time of a short run")
 	f.DurationVar(&o.sustained, "sustained", 30*time.Second, "measured time of a headline run")
@@ -43,7 +43,7 @@ func parseFlags(args []string) (options, error) {
 	f.IntVar(&o.window, "window", 1024, "messages that an asynchronous producer has in flight")
 	f.IntVar(&o.queues, "queues", defaultQueues, "queues or partitions of a topic on each broker, where the system has them")
 	f.StringVar(&o.metaq, "metaq", "bin/metaq", "the program that is measured; it is also the load generator")
-	f.StringVar(&o.baseline, "baseline", "", "an earlier build of MetaQ, for the targets baseline-async and baseline-sync")
+	f.StringVar(&o.baseline, "baseline", "", "an earlier build of MetaQ, for the targets whose names begin with "+baselinePrefix)
 	f.StringVar(&o.against, "against", "metaq-async", "the target to which the tables of loads give ratios")
 	f.StringVar(&o.json, "json", time.Now().Format("bin/compare-20060102-150405.jsonl"), "new `file` for the raw results")
 	f.StringVar(&o.read, "read", "", "run nothing, and print the tables of this `file` of raw results")

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -10,23 +11,28 @@ import (
 	"time"
 )
 
-// measure runs a load in a topic. The first error of a client ends the run.
-func measure(ctx context.Context, j job, t topic) (measurement, error) {
+// measure runs a load in a topic, and in others if the load has them. The first error of a client ends the run.
+func measure(ctx context.Context, j job, t topic, others []topic) (measurement, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	r := newReader(j, fail)
-	all := &senders{job: j, reader: r}
-	for i := range j.load.producers {
-		s := &sender{senders: all, window: make(chan struct{}, j.window), fail: fail, bodies: j.bodies(i)}
-		var err error
-		if s.producer, err = t.producer(ctx, j, s.done); err != nil {
-			return measurement{}, err
-		}
-		defer s.producer.close()
-		all.each = append(all.each, s)
+	all, beside := &senders{job: j, reader: r}, &senders{job: j, reader: r}
+	defer all.close()
+	defer beside.close()
+	if err := errors.Join(all.connect(ctx, []topic{t}, fail), beside.connect(ctx, others, fail)); err != nil {
+		return measurement{}, err
 	}
 	if j.load.consume == afterwards {
+		var filling sync.WaitGroup
+		filling.Go(func() { beside.sendFor(ctx, j.warmUp()+j.duration) })
 		all.sendFor(ctx, j.warmUp()+j.duration)
+		filling.Wait()
+		if j.load.cold {
+			if err := dropFromPageCache(j.server.dir); err != nil {
+				return measurement{}, err
+			}
+		}
+		defer beside.sendInBackground(ctx)()
 		return readBacklog(ctx, j, t, all.sent.Load(), fail), context.Cause(ctx)
 	}
 	if j.load.consume == meanwhile {
@@ -51,7 +57,8 @@ func measure(ctx context.Context, j job, t topic) (measurement, error) {
 	return m, context.Cause(ctx)
 }
 
-// readBacklog has a consumer read all messages. In a headline load, new consumers repeat that for the duration of the run.
+// readBacklog has a consumer read all messages. In a headline load that is not cold, new consumers repeat that for the
+// duration of the run.
 func readBacklog(ctx context.Context, j job, t topic, backlog int64, fail context.CancelCauseFunc) measurement {
 	stop, end, read := startMeter(j.server, ownProcess), time.Now().Add(j.duration), int64(0)
 	for {
@@ -59,7 +66,7 @@ func readBacklog(ctx context.Context, j job, t topic, backlog int64, fail contex
 		leave := r.start(ctx, t)
 		r.await(ctx, backlog)
 		read += backlog
-		if !j.load.headline() || time.Now().After(end) || ctx.Err() != nil {
+		if !j.load.headline() || j.load.cold || time.Now().After(end) || ctx.Err() != nil {
 			defer leave()
 			return stop(read, 0)
 		}
@@ -84,6 +91,46 @@ type sender struct {
 	window   chan struct{}
 	fail     context.CancelCauseFunc
 	times    []time.Duration
+}
+
+// connect makes the load's producers for each topic.
+func (all *senders) connect(ctx context.Context, topics []topic, fail context.CancelCauseFunc) (err error) {
+	j := all.job
+	for _, t := range topics {
+		for i := range j.load.producers {
+			s := &sender{senders: all, window: make(chan struct{}, j.window), fail: fail, bodies: j.bodies(i)}
+			if s.producer, err = t.producer(ctx, j, s.done); err != nil {
+				return err
+			}
+			all.each = append(all.each, s)
+		}
+	}
+	return nil
+}
+
+func (all *senders) close() {
+	for _, s := range all.each {
+		s.producer.close()
+	}
+}
+
+// sendInBackground has the producers send backgroundRate messages a second together, until stop is called.
+func (all *senders) sendInBackground(ctx context.Context) (stop func()) {
+	const backgroundRate, step = 5000, 100 * time.Millisecond
+	var wg sync.WaitGroup
+	var stopped atomic.Bool
+	for _, s := range all.each {
+		wg.Go(func() {
+			for !stopped.Load() && ctx.Err() == nil {
+				s.pace(ctx, time.Now().Add(step), time.Second*time.Duration(len(all.each))/backgroundRate)
+			}
+			s.drain(ctx)
+		})
+	}
+	return func() {
+		stopped.Store(true)
+		wg.Wait()
+	}
 }
 
 // sendFor returns when all that it has sent is acknowledged.
@@ -120,6 +167,9 @@ func (s *sender) oneAtATime(ctx context.Context, end time.Time) {
 
 func (s *sender) pipeline(ctx context.Context, end time.Time) {
 	most := s.job.maxUnread()
+	if l := s.job.load; l.others > 0 { // all topics share the limit
+		most = most / int64(1+l.others) * int64(len(s.each)/l.producers)
+	}
 	for time.Now().Before(end) && ctx.Err() == nil {
 		for range batchSize {
 			if !s.reserve(ctx) {

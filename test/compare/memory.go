@@ -1,12 +1,17 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // touchMemory uses and frees about as much memory as a run may add to the page cache. A hypervisor takes free pages away, and their first use then
@@ -27,6 +32,29 @@ func touchMemory(run time.Duration) error {
 		memory[at] = 1
 	}
 	return syscall.Munmap(memory)
+}
+
+// dropFromPageCache writes the files in a folder to the disk, and has the kernel give up their pages.
+func dropFromPageCache(dir string) error {
+	syscall.Sync()
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			err = dropFile(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the server has deleted it meanwhile
+			return nil
+		}
+		return err
+	})
+}
+
+func dropFile(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 }
 
 var ownMemory = regexp.MustCompile(`Rss(?:Anon|Shmem):\s*(\d+)`)

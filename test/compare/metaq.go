@@ -18,8 +18,8 @@ func startMetaQ(size int, durability string, flags ...string) func(context.Conte
 	return startNodes(size, "nameserver", durability, flags)
 }
 
-func startForKafka(durability string) func(context.Context, *server) error {
-	return startNodes(1, "kafka", durability, []string{"--kafka-port=0"})
+func startForKafka(size int, durability string) func(context.Context, *server) error {
+	return startNodes(size, "kafka", durability, []string{"--kafka-port=0"})
 }
 
 // startNodes gives the clients the addresses of one listener.

@@ -29,8 +29,12 @@ func (r record) String() string {
 	case r.Error != "":
 		return fmt.Sprintf("%s failed in round %d of %s: %s", r.Target, r.Round, r.Load, strings.Join(strings.Fields(r.Error), " "))
 	}
-	return fmt.Sprintf("round %d  %-12s  %-14s %9s/s  server %6.2f µs %4.0f MiB  client %6.2f µs %4.0f MiB  other work %2.0f %%",
+	line := fmt.Sprintf("round %d  %-12s  %-14s %9s/s  server %6.2f µs %4.0f MiB  client %6.2f µs %4.0f MiB  other work %2.0f %%",
 		r.Round, r.Load, r.Target, thousands(r.Rate), r.ServerCPU, r.ServerMiB, r.ClientCPU, r.ClientMiB, 100*r.Others)
+	if r.P99 > 0 {
+		line += fmt.Sprintf("  p99 %.1f ms", r.P99/1000)
+	}
+	return line
 }
 
 func readRecords(name string) (records []record, err error) {
@@ -134,7 +138,9 @@ func report(w io.Writer, records []record, against string) {
 		table(w, l.title, loadRows(records, l, against))
 	}
 	table(w, "Summary", summaryRows(records))
-	table(w, "Goals", goalRows(records))
+	for _, s := range goalSets {
+		table(w, s.title, goalRows(records, s.goals))
+	}
 }
 
 func loadRows(records []record, l load, against string) [][]string {
@@ -142,7 +148,8 @@ func loadRows(records []record, l load, against string) [][]string {
 	if l.headline() {
 		rows[0] = append(rows[0], "Server + client, MiB")
 	}
-	if l.timed() {
+	timed := slices.ContainsFunc(records, func(r record) bool { return r.Load == l.name && r.P50 > 0 })
+	if timed {
 		rows[0] = append(rows[0], "p50, ms", "p99, ms", "p99.9, ms")
 	}
 	for _, t := range targets {
@@ -158,7 +165,7 @@ func loadRows(records []record, l load, against string) [][]string {
 			row = append(row, fmt.Sprintf("%.0f + %.0f",
 				list.values(func(r record) float64 { return r.ServerMiB }).median(), list.values(func(r record) float64 { return r.ClientMiB }).median()))
 		}
-		if l.timed() {
+		if timed {
 			ms := func(us float64) string { return decimals(us / 1000) }
 			row = append(row, ms(list.values(func(r record) float64 { return r.P50 }).median()),
 				ms(list.values(func(r record) float64 { return r.P99 }).median()), list.values(tail).show(ms))
@@ -168,7 +175,7 @@ func loadRows(records []record, l load, against string) [][]string {
 	return rows
 }
 
-func goalRows(records []record) [][]string {
+func goalRows(records []record, goals []goal) [][]string {
 	rows := [][]string{{"Load", "Targets", "Ratio", "Goal", "Rounds", "Server + client, µs", "The other's, µs"}}
 	for _, g := range goals {
 		ours, theirs, of := runsOf(records, g.load, g.target), runsOf(records, g.load, g.against), rate
