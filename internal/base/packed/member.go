@@ -250,7 +250,8 @@ func uvarint(b []byte, at int) (v uint64, next int) {
 	for shift := 0; uint(at) < uint(len(b)) && shift < 64; shift += 7 {
 		c := b[at]
 		v |= uint64(c&0x7F) << (shift & 63)
-		if at++; c < 0x80 {
+		at++
+		if c < 0x80 {
 			return v, at
 		}
 	}
