@@ -102,9 +102,6 @@ func (q *Queue[M]) parse(b *Batch[M], answer, given []byte) error {
 // packed records.
 func (f *Fetcher[M]) allocate(b *Batch[M], answer, given []byte, of packed.Extent) (kept, properties []byte) {
 	if !f.Reuses {
-		if of.Classic >= minLargeBytes {
-			keepHeadroom()
-		}
 		b.Messages = make([]M, of.Records)
 		if given == nil {
 			answer = slices.Clone(answer)

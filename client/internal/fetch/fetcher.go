@@ -24,10 +24,11 @@ type Fetcher[M any] struct {
 	// Reuses has the memory of a batch reused once all its messages are done.
 	Reuses bool
 
-	unused sync.Pool    // of *[]M
-	owned  atomic.Int64 // queues that are ours, or about to be
-	paused atomic.Bool
-	joint  joinedPulls[M]
+	unused   sync.Pool    // of *[]M
+	owned    atomic.Int64 // queues that are ours, or about to be
+	paused   atomic.Bool
+	joint    joinedPulls[M]
+	headroom headroom
 }
 
 // Reader is the consumer of one queue. Its methods are called by goroutines that read connections, and must not wait.

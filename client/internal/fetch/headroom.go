@@ -2,7 +2,9 @@ package fetch
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/metaqio/metaq/internal/base/buffers"
 )
@@ -12,30 +14,42 @@ import (
 // The block delays each collection by its size.
 const (
 	headroomBytes = 8 << 20
-	headroomTime  = time.Second // after the last large answer
+	headroomTime  = time.Second // the first answer that comes so long after the last large one releases the block
 	minLargeBytes = 128 << 10   // of an answer's records in the classic encoding
 )
 
-var headroom struct {
-	mu    sync.Mutex
-	block []byte
-	timer *time.Timer
+// sharedBlock is the block of all consumers, for as long as one refers to it.
+var sharedBlock struct {
+	sync.Mutex
+	weak.Pointer[[]byte]
 }
 
-// keepHeadroom allocates the block, or keeps it for longer.
-func keepHeadroom() {
-	h := &headroom
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.block == nil {
-		h.block, h.timer = buffers.NewUncleared(headroomBytes), time.AfterFunc(headroomTime, releaseHeadroom)
-		return
+// headroom is one consumer's reference to the block.
+type headroom struct {
+	block     atomic.Pointer[[]byte]
+	lastLarge atomic.Int64 // Unix ns
+}
+
+// observe takes the size of an answer.
+func (h *headroom) observe(bytes int64) {
+	switch held := h.block.Load() != nil; {
+	case bytes >= minLargeBytes:
+		h.lastLarge.Store(time.Now().UnixNano())
+		if !held {
+			h.block.Store(takeSharedBlock())
+		}
+	case held && time.Since(time.Unix(0, h.lastLarge.Load())) > headroomTime:
+		h.block.Store(nil)
 	}
-	h.timer.Reset(headroomTime)
 }
 
-func releaseHeadroom() {
-	headroom.mu.Lock()
-	defer headroom.mu.Unlock()
-	headroom.block = nil
+func takeSharedBlock() *[]byte {
+	sharedBlock.Lock()
+	defer sharedBlock.Unlock()
+	block := sharedBlock.Value()
+	if block == nil {
+		block = new(buffers.NewUncleared(headroomBytes))
+		sharedBlock.Pointer = weak.Make(block)
+	}
+	return block
 }

@@ -159,6 +159,9 @@ func (p nextPull[M]) take(code int32, next int64, records, given []byte) {
 			return
 		}
 	}
+	if !p.f.Reuses {
+		p.f.headroom.observe(b.bytes)
+	}
 	if !p.add(b) {
 		return // the offset was changed meanwhile: another pull is running, or starts after the pause
 	}

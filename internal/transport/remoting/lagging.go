@@ -3,9 +3,9 @@ package remoting
 import "slices"
 
 // A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So for catchUpPasses passes after
-// [Session.Behind], every second pass serves only the lagging consumers, and the others read about catchUpBytes. The other sessions
-// take turns, because a few large reads cost less than a small one from each.
-const catchUpPasses, catchUpBytes = 8, 96 << 10
+// [Session.Behind], every second pass serves only the lagging consumers. The passes between end once they have read catchUpShare bytes
+// for each ready session. Sessions take turns with reads of up to catchUpBytes, which cost less than a small read from each.
+const catchUpPasses, catchUpShare, catchUpBytes = 8, 12 << 10, 96 << 10
 
 // Behind tells the driver that the peer is a lagging consumer, which needs more frequent passes to catch up. Only the worker may call it.
 func (s *Session) Behind() {

@@ -46,6 +46,7 @@ type loop struct {
 
 	plain, records []byte // buffers of encrypted sessions: what is decrypted, and what is encrypted
 
+	roundEvents   int  // how many events the round began with
 	servedLagging bool // the last pass has served only lagging consumers
 
 	bytes    int // read in this pass
@@ -135,7 +136,7 @@ func (l *loop) wait() {
 		// The set and its buffer are ours alone: this is a mistake in the program, and no connection can be served.
 		panic(fmt.Sprintf("wait for connections: %v", err))
 	}
-	l.events = events
+	l.events, l.roundEvents = events, len(events)
 }
 
 // waitLimit is how long the loop may wait: until the next step of the sweep, or for ever without sessions.
@@ -163,7 +164,7 @@ func (l *loop) read() {
 		if l.servedLagging = !l.servedLagging && l.readLagging(); l.servedLagging {
 			return // they take their answers while the next pass serves the others
 		}
-		maxBytes = min(maxBytes, catchUpBytes/2)
+		maxBytes = min(maxBytes, max(l.roundEvents*catchUpShare, catchUpBytes/2))
 	}
 	for len(l.events) > 0 && !l.full() && l.bytes < maxBytes {
 		l.react(&l.events[0])
