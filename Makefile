@@ -11,7 +11,9 @@ GO       ?= go
 BIN      := bin/metaq
 VERSION  ?= $(shell scripts/version)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
-BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
+# The compiler optimizes the server by this profile of its processor time. PGO=off builds faster, and shares the cache with the tests.
+PGO      ?= cmd/metaq/server.pgo
+BUILD    := $(GO) build -pgo=$(PGO) -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
 SEED     := 1
 MODULE   := github.com/metaqio/metaq
@@ -26,7 +28,7 @@ TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main fuzz lint site tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main profile fuzz lint site tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -35,7 +37,7 @@ build: ## build bin/metaq
 	$(BUILD) -o $(BIN) ./cmd/metaq
 
 install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is set)
-	$(GO) install -ldflags '$(LDFLAGS)' ./cmd/metaq
+	$(GO) install -pgo=$(PGO) -ldflags '$(LDFLAGS)' ./cmd/metaq
 
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data --kafka-port 9092
@@ -108,6 +110,13 @@ compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns
 
 compare-main: ## the main goals against Kafka and an early release, in about 18 minutes; ARGS='-rounds 5' takes 28
 	$(MAKE) compare ARGS="-goals main -sustained 4s -duration 2s -warm 8s -baseline $$(scripts/released 52fa6c68) $(ARGS)"
+
+profile: ## record the profile for PGO again, after changes to the paths of sends and pulls
+	$(MAKE) build PGO=off
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp $(BIN) "$$dir" && GOWORK=off $(GO) -C test/compare build -o "$$dir" && \
+	"$$dir/compare" -metaq "$$dir/metaq" -json "$$dir/runs" -profiles "$$dir" -rounds 1 -sustained 2s -duration 2s -size 100 \
+		-loads together,together-100,together-1k,connections -targets classic-async,metaq-async,kafka-async >/dev/null && \
+	$(GO) tool pprof -proto "$$dir"/*.pprof >cmd/metaq/server.pgo
 
 fuzz: ## run each fuzz target for FUZZTIME (60s)
 	@FUZZTIME='$(FUZZTIME)' scripts/fuzz

@@ -202,7 +202,7 @@ func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement
 	defer cancel()
 	s, started := c.kept[t.target.server()]
 	if !started {
-		s = &server{program: c.programs[t.target.system].Path, retains: t.load.headline()}
+		s = &server{program: c.programs[t.target.system].Path, retains: t.load.headline(), profiled: o.profiles != "" && t.target.system == metaQ}
 		if s.dir, err = os.MkdirTemp("", "metaq-compare-"); err != nil {
 			return m, err
 		}
@@ -219,7 +219,9 @@ func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement
 		err = touchMemory(o.duration)
 	}
 	if err == nil {
+		profiled := s.beginProfile(ctx, filepath.Join(o.profiles, t.load.name+"."+t.target.name+".pprof"), o.duration)
 		m, err = t.target.drive(ctx, job{o, t.load, t.target.system, c.programs[t.target.client].Path, s, fmt.Sprintf("compare-%d", c.topics)})
+		err = errors.Join(err, <-profiled)
 	}
 	if t.target.jvm {
 		s.signal(syscall.SIGSTOP)

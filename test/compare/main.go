@@ -27,6 +27,7 @@ type options struct {
 	against         string
 	json, read      string
 	charts          string
+	profiles        string
 }
 
 func parseFlags(args []string) (options, error) {
@@ -48,6 +49,7 @@ func parseFlags(args []string) (options, error) {
 	f.StringVar(&o.json, "json", time.Now().Format("bin/compare-20060102-150405.jsonl"), "new `file` for the raw results")
 	f.StringVar(&o.read, "read", "", "run nothing, and print the tables of this `file` of raw results")
 	f.StringVar(&o.charts, "charts", "", "with -read, draw the headline loads into this `folder`")
+	f.StringVar(&o.profiles, "profiles", "", "write a profile of the processor time of each run of MetaQ into this `folder`")
 	_ = f.Parse(args) // exits on an error
 	switch {
 	case f.NArg() > 0:

@@ -29,6 +29,9 @@ func startNodes(size int, listener, durability string, flags []string) func(cont
 		if s.retains { // each node has a shard
 			args = append(args, "--set", fmt.Sprint("retention-bytes=", retentionBytes/size), "--set", "segment-bytes=256MiB")
 		}
+		if s.profiled {
+			args = append(args, "--set", "profiling=true")
+		}
 		nodes, err := localcluster.New(size, localcluster.Node{Program: []string{s.program}, Dir: s.dir, Args: args, Prepare: s.prepare})
 		if err != nil {
 			return err
@@ -38,7 +41,7 @@ func startNodes(size int, listener, durability string, flags []string) func(cont
 		if err := nodes.Start(ctx); err != nil {
 			return err
 		}
-		s.brokers = size
+		s.brokers, s.httpAddr = size, nodes[0].Ready.Addresses["broker"] // each port serves HTTP too
 		for _, n := range nodes {
 			s.processes, s.addrs = append(s.processes, n.Process), append(s.addrs, n.Ready.Addresses[listener])
 		}

@@ -29,6 +29,8 @@ type server struct {
 	addrs     []string // what clients are given
 	brokers   int      // that a topic has
 	retains   bool     // it is started for a headline load, so retention deletes
+	profiled  bool     // MetaQ serves profiles, at httpAddr
+	httpAddr  string
 	processes []*localcluster.Process
 }
 

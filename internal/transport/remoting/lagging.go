@@ -3,7 +3,7 @@ package remoting
 import "slices"
 
 // A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So for catchUpPasses passes after
-// [Session.Behind], every second pass serves only the lagging consumers. The passes between end once they have read catchUpShare bytes
+// [Session.Behind], a pass for only the lagging consumers follows each long pass. The other passes end once they have read catchUpShare bytes
 // for each ready session. Sessions take turns with reads of up to catchUpBytes, which cost less than a small read from each.
 const catchUpPasses, catchUpShare, catchUpBytes = 8, 12 << 10, 96 << 10
 

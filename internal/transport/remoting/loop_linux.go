@@ -36,18 +36,16 @@ type loop struct {
 	core
 	poll *eventloop.Poll
 	// A round serves each ready session once, in as many passes as that takes: the sessions with events, and those that were blocked.
-	events []eventloop.Event
-	round  []*Session
-	ready  []*Session // blocked ones for the next round
+	events      []eventloop.Event
+	roundEvents int // how many events the round began with
+	round       []*Session
+	ready       []*Session // blocked ones for the next round
 
 	slots []slot
 	free  []uint32
 	open  int // sessions in slots
 
 	plain, records []byte // buffers of encrypted sessions: what is decrypted, and what is encrypted
-
-	roundEvents   int  // how many events the round began with
-	servedLagging bool // the last pass has served only lagging consumers
 
 	bytes    int // read in this pass
 	swept    int // where the sweep is in slots
@@ -149,6 +147,7 @@ func (l *loop) waitLimit() time.Duration {
 
 // read serves the sessions of the current round, until the pass is full.
 func (l *loop) read() {
+	wasLong := l.bytes >= catchUpShare
 	l.bytes = 0
 	n := 0
 	for ; n < len(l.round) && !l.full(); n++ {
@@ -161,8 +160,9 @@ func (l *loop) read() {
 	l.round = slices.Delete(l.round, 0, n)
 	maxBytes := l.opts.PassBytes
 	if len(l.lagging) > 0 {
-		if l.servedLagging = !l.servedLagging && l.readLagging(); l.servedLagging {
-			return // they take their answers while the next pass serves the others
+		if wasLong && l.readLagging() {
+			l.bytes = 0 // they take their answers while the next pass serves the others
+			return
 		}
 		maxBytes = min(maxBytes, max(l.roundEvents*catchUpShare, catchUpBytes/2))
 	}

@@ -40,6 +40,10 @@ func (s *Store) AppendAnswer(dst []byte, entries []queue.Entry, a *Answer) ([]by
 	}
 	done := 0 // entries before it are appended
 	for i := 0; i < len(entries) && ok; {
+		if !a.Members && entries[i].Size <= maxPackedSize { // the usual case for RocketMQ's clients
+			i++
+			continue
+		}
 		n := a.neighbours(entries[i:])
 		some := entries[i : i+max(n, 1)]
 		var run commitlog.Run
@@ -87,7 +91,7 @@ func mayOverflow(log *commitlog.Log, entries []queue.Entry) bool {
 // neighbours returns how many of the first entries may be adjacent in the log, or 0 if reading them as one run would gain nothing.
 func (a *Answer) neighbours(entries []queue.Entry) (n int) {
 	bytes := int(entries[0].Size)
-	if !a.Members && (!a.Lends || bytes <= maxPackedSize) {
+	if !a.Members && !a.Lends {
 		return 0
 	}
 	for n = 1; n < len(entries); n++ {
