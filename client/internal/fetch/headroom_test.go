@@ -22,6 +22,6 @@ func TestConsumersShareOneBlockWhileLargeAnswersArrive(t *testing.T) {
 		first.observe(0)
 		second.observe(0)
 		runtime.GC()
-		require.True(t, sharedBlock.Value() == nil)
+		require.Nil(t, sharedBlock.Value())
 	})
 }
