@@ -108,7 +108,7 @@ compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns
 	GOWORK=off $(GO) -C test/compare build -o ../../bin/
 	@bin/compare $(ARGS)
 
-compare-main: ## the main goals against Kafka and an early release, in about 18 minutes; ARGS='-rounds 5' takes 28
+compare-main: ## the main goals against Kafka and an early release, in about 15 minutes; ARGS='-rounds 5' takes 24
 	$(MAKE) compare ARGS="-goals main -sustained 4s -duration 2s -warm 8s -baseline $$(scripts/released 52fa6c68) $(ARGS)"
 
 profile: ## record the profile for PGO again, after changes to the paths of sends and pulls
