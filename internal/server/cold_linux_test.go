@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 )
 
 // dropLogFromPageCache restarts the server, so that it has no page mapped.
@@ -35,7 +36,7 @@ func TestABacklogOfPackedMessagesIsReadFromTheDisk(t *testing.T) {
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(c.data, &disk))
 	if disk.Type == unix.TMPFS_MAGIC {
-		t.Skip("needs a temporary folder on a disk")
+		testenv.Missing(t, "a temporary folder on a disk")
 	}
 	require.NoError(t, c.admin.PutTopic(t.Context(), "T", admin.TopicConfig{ReadQueues: 4, WriteQueues: 4, Perm: admin.PermRead | admin.PermWrite}))
 	p, err := c.client().Producer()

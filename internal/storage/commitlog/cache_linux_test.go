@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/metaqio/metaq/internal/base/pagecache"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -27,7 +28,7 @@ func cachedLog(t *testing.T, cache *Cache) *Log {
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(o.Dir, &disk))
 	if disk.Type == unix.TMPFS_MAGIC || os.Getpagesize() != pageBytes {
-		t.Skip("needs a temporary folder on a disk, and pages of 4 KiB")
+		testenv.Missing(t, "a temporary folder on a disk, and pages of 4 KiB")
 	}
 	l, _ := open(t, o)
 	fill(t, l, cachedLogEnd+mib)
