@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
 )
 
 // A copy that has failed is resumed after a pause that doubles up to maxCopyPause.
@@ -142,4 +143,14 @@ func (r *Replica) serveResume(to uint64, c net.Conn) {
 	if err := n.snapshots.Send(r.life, c, r.shard.Load(), health.SnapshotStatus{Shard: r.name, From: n.Self().Address, To: m.Address}); err != nil {
 		n.opts.Throttled.Warn("a node has not got its snapshot", "shard", r.name, "node", m.Address, "error", err)
 	}
+}
+
+// peerPins returns the log positions that the other nodes have pinned for the snapshots of this shard.
+func (r *Replica) peerPins() (positions []message.Position) {
+	for id, p := range r.node.view.Load().peers {
+		if id != r.node.Self().ID {
+			positions = append(positions, p.replica(r.name).Pins...)
+		}
+	}
+	return positions
 }

@@ -62,6 +62,7 @@ func (r *Replica) purpose(kind string) string {
 // Attach gives the replica its shard, and lets other nodes reach it.
 func (r *Replica) Attach(s *shard.Shard) {
 	r.shard.Store(s)
+	s.SetPeerPins(r.peerPins)
 	r.startDiskReports(s)
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeResume, r.serveResume)

@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/wire"
+	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -81,6 +82,8 @@ type replicaState struct {
 	Trailing []uint64 `json:"trailing,omitempty"` // of a leader: the members that are not in sync
 	Voteless bool     `json:"voteless,omitempty"` // the layout keeps it as a learner
 	Stopped  string   `json:"stopped,omitempty"`  // why the shard takes no more entries; the replica is closed seconds later
+
+	Pins []message.Position `json:"pins,omitempty"` // see [shard.Shard.SnapshotPins]
 }
 
 func (n *Node) state() *state {
@@ -118,7 +121,7 @@ func (r *Replica) state() (s replicaState) {
 		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
 		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing
-		s.LastTerm, s.Trailing = now.LastTerm, sh.Trailing()
+		s.LastTerm, s.Trailing, s.Pins = now.LastTerm, sh.Trailing(), sh.SnapshotPins()
 		if err := sh.Failure(); err != nil {
 			s.Stopped = err.Error()
 		}

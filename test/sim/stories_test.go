@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -29,6 +32,7 @@ var stories = []struct {
 	{"ChangesAtADeposedLeader", oneShardWithUser, (*world).playChangesAtADeposedLeader},
 	{"SpoolOfARemovedNode", fourNodesWithUser, (*world).playSpoolOfARemovedNode},
 	{"RestartsByReadiness", severalShards, (*world).playRestarts},
+	{"NewLeaderDuringASnapshot", slowSnapshots, (*world).playNewLeaderDuringASnapshot},
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
 	{"ShardsBeyondCapacity", plainSegments, (*world).playTooManyShards},
@@ -78,6 +82,11 @@ func fourNodesWithUser(w *world) {
 // severalShards gives every node a shard to lead.
 func severalShards(w *world) { w.wanted = w.size }
 
+func slowSnapshots(w *world) {
+	w.size, w.wanted, w.settings["snapshot-bytes-per-second"] = 3, 1, "32KiB"
+	w.settings["compress-after"] = "auto" // compressed floods would not reach retention-bytes
+}
+
 func defaultDiskUse(w *world) {
 	severalShards(w)
 	delete(w.settings, "disk-max-use")
@@ -121,6 +130,34 @@ func (w *world) playBrokenLink() {
 		w.cutFor(links, func() { sleep(2 * readyLag) })
 		w.logf("OVER")
 		w.recover()
+	}
+}
+
+// playNewLeaderDuringASnapshot moves the lead away from the sender of a snapshot, and floods the shard until the snapshot has arrived.
+// The new leader must keep the log that the receiver needs afterwards.
+func (w *world) playNewLeaderDuringASnapshot() {
+	sender := w.node(must(w.status(w.nodes)).Shards[0].Leader)
+	others := slices.DeleteFunc(slices.Clone(w.nodes), func(m *machine) bool { return m == sender })
+	receiver, successor := others[0], others[1]
+	up := receiver.down(receiver.crash)
+	w.flood(w.shards[0])
+	w.flood(w.shards[0])
+	sleep(10 * time.Second)
+	up()
+	w.awaitStatus(sender, "sending a snapshot", func(s health.Status) bool { return len(s.Snapshots) > 0 })
+	receiver.watch = func(line string) {
+		if strings.Contains(line, cluster.ErrStranded.Error()) || strings.Contains(line, "has not got its snapshot") {
+			w.violate("liveness", "%s needs a second snapshot: %s", receiver.ip, line)
+		}
+	}
+	sender.watch = receiver.watch
+	w.operate(func(ctx context.Context, o operator.Client) (string, error) {
+		o.Shard = w.shards[0]
+		return o.MoveLeader(ctx, successor.String(), false)
+	})
+	for receiver.ready() != nil {
+		w.flood(w.shards[0])
+		sleep(5 * time.Second)
 	}
 }
 

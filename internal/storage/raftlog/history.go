@@ -93,9 +93,10 @@ func (h *history) read(from indexPoint, limit uint64) error {
 	return err
 }
 
-// logUnreadable tells of an entry that a follower needs and cannot get, unless it has just done so.
+// logUnreadable tells of an entry that a follower needs and cannot get, unless it has just done so. An entry that retention has deleted is
+// no fault: the follower takes a snapshot.
 func (h *history) logUnreadable(index uint64, err error) {
-	if h.bad != index {
+	if h.bad != index && !errors.Is(err, commitlog.ErrDropped) {
 		h.bad = index
 		h.logger.Warn("an entry cannot be read for another replica; it is tried again", "entry", index, "error", err)
 	}

@@ -27,12 +27,13 @@ func (s *Shard) WriteSnapshot(ctx context.Context, w io.Writer, has commitlog.Sp
 	}
 	z, _ := gzip.NewWriterLevel(w, gzip.NoCompression) // the level is valid
 	to, middle := gob.NewEncoder(z), s.Applied()
+	defer s.pinForSnapshot(middle)(false) // now, because a leader on another node learns of a pin with a delay
 	begin, err := s.log.Export(to, from, middle)
 	if err != nil {
 		return err
 	}
 	middle = max(middle, begin)
-	unpin := s.pinForSnapshot(middle)
+	unpin := s.pinForSnapshot(middle) // lasts as long again as the rest of the transfer
 	defer func() { unpin(err == nil) }()
 	views, err := s.store.Export()
 	if err != nil {

@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/message"
@@ -11,6 +12,8 @@ import (
 // snapshotPins are the positions from which the receivers of snapshots will need the log. The views include the retained messages,
 // so sending them can take longer than retention keeps the log.
 type snapshotPins struct {
+	ofPeers atomic.Pointer[func() []message.Position]
+
 	mu   sync.Mutex
 	pins []*snapshotPin
 }
@@ -38,17 +41,30 @@ func (p *snapshotPins) add(from message.Position) (finish func(succeeded bool)) 
 	}
 }
 
-// DeletableBefore lowers a position to the start of the oldest segment that the receiver of a snapshot from this replica still needs.
-func (s *Shard) DeletableBefore(before message.Position) message.Position {
+// SnapshotPins returns the starts of the oldest segments that the receivers of snapshots from this replica still need.
+func (s *Shard) SnapshotPins() (positions []message.Position) {
 	p := &s.snapshotPins
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pin := range p.pins {
 		if !pin.expired() {
-			before = min(before, pin.from)
+			positions = append(positions, pin.from)
 		}
 	}
-	return before
+	return positions
+}
+
+// SetPeerPins registers the source of the other replicas' [Shard.SnapshotPins]. The leader decides on retention, but a follower can send a
+// snapshot, and the leader can change during a transfer.
+func (s *Shard) SetPeerPins(pins func() []message.Position) { s.snapshotPins.ofPeers.Store(&pins) }
+
+// DeletableBefore lowers a position to the start of the oldest segment that the receiver of a snapshot from any replica still needs.
+func (s *Shard) DeletableBefore(before message.Position) message.Position {
+	positions := append(s.SnapshotPins(), before)
+	if ofPeers := s.snapshotPins.ofPeers.Load(); ofPeers != nil {
+		positions = append(positions, (*ofPeers)()...)
+	}
+	return slices.Min(positions)
 }
 
 // pinForSnapshot pins the segment of the entry that ends at a position, and all later ones.

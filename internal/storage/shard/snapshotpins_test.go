@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/message"
 )
 
 func TestASnapshotPinsTheLogUntilItsReceiverCanHaveCaughtUp(t *testing.T) {
@@ -20,5 +22,8 @@ func TestASnapshotPinsTheLogUntilItsReceiverCanHaveCaughtUp(t *testing.T) {
 		require.EqualValues(t, 200, s.DeletableBefore(300))
 		<-time.After(time.Second)
 		require.EqualValues(t, 300, s.DeletableBefore(300))
+		s.SetPeerPins(func() []message.Position { return []message.Position{400, 0} })
+		require.Zero(t, s.DeletableBefore(300))
+		require.Empty(t, s.SnapshotPins(), "a pin that is passed on would never expire")
 	})
 }
