@@ -26,6 +26,7 @@ type Fetcher[M any] struct {
 
 	unused   sync.Pool    // of *[]M
 	owned    atomic.Int64 // queues that are ours, or about to be
+	backlogs atomic.Int64 // queues whose last answer was large
 	paused   atomic.Bool
 	joint    joinedPulls[M]
 	headroom headroom

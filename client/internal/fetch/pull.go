@@ -26,8 +26,9 @@ const (
 // maxPullBytes is how much one answer may have. Apache's brokers have a limit of their own.
 const maxPullBytes = 1 << 20
 
-// maxPull is how many messages one answer may have.
-const maxPull = 1024
+// An answer may have maxPull messages. While more than fewBacklogs queues have a backlog, it may have half as many: their pulls hide the
+// round trip anyway, and would keep twice the memory.
+const maxPull, fewBacklogs = 1024, 8
 
 // Pull starts the next pull, unless one is in flight or the buffer is full.
 func (q *Queue[M]) Pull() {
@@ -76,6 +77,9 @@ func (p nextPull[M]) ask(k *cluster.Link) {
 // part returns the queue's part of a pull request.
 func (p nextPull[M]) part() protocol.QueuePull {
 	n := min(max(p.f.portion()/max(p.size.Load(), 1), 1), maxPull) // servers do not heed MaxMsgBytes
+	if p.f.backlogs.Load() > fewBacklogs {
+		n = min(n, maxPull/2)
+	}
 	part := protocol.QueuePull{QueueID: p.location.Key.QueueId, Offset: p.from, Max: int32(n)}
 	if p.f.Commits {
 		part.Commit = min(p.reader.CommittedOffset(), p.State().Position)

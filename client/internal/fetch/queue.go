@@ -18,6 +18,7 @@ type Queue[M any] struct {
 	reader   Reader[M]
 
 	stopped atomic.Bool
+	backlog atomic.Bool  // the last answer was large
 	size    atomic.Int64 // of a message in the last answer, on average
 
 	joinable atomic.Bool  // the next pull may share a request: the last answer was small, and moved the offset forward
@@ -43,7 +44,23 @@ func (f *Fetcher[M]) Queue(ctx context.Context, location group.Queue, sub *proto
 func (q *Queue[M]) Begin(at int64) { q.next = at }
 
 // Stop ends fetching for good. What was fetched may still be marked as done.
-func (q *Queue[M]) Stop() { q.stopped.Store(true) }
+func (q *Queue[M]) Stop() {
+	q.stopped.Store(true)
+	q.setBacklog(false)
+}
+
+// setBacklog keeps Fetcher.backlogs up to date. A stopped queue does not count.
+func (q *Queue[M]) setBacklog(backlog bool) {
+	switch was := q.backlog.Swap(backlog); {
+	case backlog && !was:
+		q.f.backlogs.Add(1)
+	case was && !backlog:
+		q.f.backlogs.Add(-1)
+	}
+	if backlog && q.Stopped() {
+		q.setBacklog(false)
+	}
+}
 
 // Stopped reports whether Stop was called.
 func (q *Queue[M]) Stopped() bool { return q.stopped.Load() }
@@ -59,6 +76,7 @@ func (q *Queue[M]) add(b *Batch[M]) bool {
 		q.pulling = false
 		return false
 	}
+	q.setBacklog(len(b.Messages) >= maxPull/2)
 	q.joinable.Store(b.next > q.next && b.bytes < maxJoinedBytes)
 	q.next, q.pulling, q.trouble = b.next, false, 0
 	if len(b.Messages) > 0 {
