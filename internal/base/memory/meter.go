@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
+
+	"github.com/metaqio/metaq/internal/base/buffers"
 )
 
 // ErrShort ends a run of [Metered] that has to wait for more memory.
@@ -73,6 +74,8 @@ func (m *Meter) Short() bool { return m != nil && m.short }
 func (m *Meter) ReadAll(r io.Reader, limit int) (data []byte, read int, err error) {
 	const firstPiece, largestPiece = 4 << 10, 1 << 20
 	var pieces [][]byte
+	var pooled buffers.Set
+	defer pooled.Release()
 	used := 0
 	defer func() { m.Drop(used) }()
 	for err == nil && read < limit {
@@ -80,7 +83,7 @@ func (m *Meter) ReadAll(r io.Reader, limit int) (data []byte, read int, err erro
 		if !m.Use(2 * size) { // the pieces are joined in the end
 			return nil, read, ErrShort
 		}
-		piece := make([]byte, size)
+		piece := pooled.Take(size)
 		for used += 2 * size; n < size && err == nil; { // io.ReadFull would hide the ErrUnexpectedEOF of a decompressor
 			var more int
 			more, err = r.Read(piece[n:])
@@ -91,5 +94,9 @@ func (m *Meter) ReadAll(r io.Reader, limit int) (data []byte, read int, err erro
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, read, err
 	}
-	return slices.Concat(pieces...), read, nil
+	data = buffers.NewUncleared(read)[:0]
+	for _, piece := range pieces {
+		data = append(data, piece...)
+	}
+	return data, read, nil
 }
