@@ -92,6 +92,9 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 	if f.Min, f.End, f.Next = q.Min(), q.End(), read.Offset; t.Config.Compacted() && f.Next >= 0 {
 		f.Next = max(f.Next, f.Min) // newer messages stand for the missing ones
 	}
+	if f.Next >= f.Min && f.Next < f.End { // also for a fetch of no bytes, whose caller has read the records before
+		return pulling.CheckReadable(tx, t, name)
+	}
 	return nil
 }
 

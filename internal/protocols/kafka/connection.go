@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka/batch"
 )
@@ -33,6 +34,8 @@ type connection struct {
 	software string                           // as ApiVersions has named it
 	failed   map[partitionKey]batch.Numbering // see produce.go
 
+	backlog backlog // see readahead.go
+
 	refusedReturn bool // see keepsOldPartitions
 }
 
@@ -55,9 +58,15 @@ func (c *connection) answer(f *frontend.Frame) (pause time.Duration, err error) 
 	call := c.newCall(f)
 	out, err := call.serve()
 	f.ReleaseBuffer()
-	defer call.buffers.Release()
+	var ahead panics.Group
+	defer ahead.Wait()
+	if call.readAhead != nil {
+		ahead.Go(call.readAhead)
+	}
 	if len(out) > 0 {
 		err = cmp.Or(err, c.WriteFrame(f.Memory, out...))
 	}
+	call.buffers.Release()
+	f.Memory.Give(f.Memory.Bytes())
 	return call.throttle, err
 }

@@ -52,6 +52,10 @@ type shardFetch struct {
 	appendTimes []bool // for each read: its topic shows the store times
 }
 
+func (s *shardFetch) append(read broker.QueueRead, out *kmsg.FetchResponseTopicPartition, appendTime bool) {
+	s.reads, s.outs, s.appendTimes = append(s.reads, read), append(s.outs, out), append(s.appendTimes, appendTime)
+}
+
 // fetching is a fetch that collects records.
 type fetching struct {
 	*call
@@ -83,6 +87,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	*in = kmsg.FetchRequest{Version: in.Version} // its unknown fields may be large
 	c.keepMemory(elements)
+	f.usePrefetched(ctx)
 	for {
 		for _, s := range f.shards {
 			f.read(ctx, s)
@@ -96,6 +101,9 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		c.slowDown(limitedPause)
 	}
 	out.ThrottleMillis = c.throttleMillis()
+	if f.shouldReadAhead() {
+		c.readAhead = f.prefetch
+	}
 }
 
 // plan makes the response without records, and groups its partitions by shard.
@@ -119,7 +127,7 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 				byShard[at.shard], f.shards = s, append(f.shards, s)
 			}
 			read := broker.QueueRead{QueueRef: at.QueueRef, Offset: message.QueueOffset(p.FetchOffset), MaxBytes: max(int(p.PartitionMaxBytes), 0)}
-			s.reads, s.outs, s.appendTimes = append(s.reads, read), append(s.outs, part), append(s.appendTimes, found.UsesAppendTime())
+			s.append(read, part, found.UsesAppendTime())
 		}
 	}
 }
@@ -184,7 +192,7 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 	if got.Refusal != nil {
 		return got.Refusal
 	}
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(got.End), int64(got.End), int64(got.Min)
+	setBounds(out, got)
 	switch f.limited = f.limited || got.Held; {
 	case len(got.Records) == 0 && (got.Next < got.Min || got.Next > got.End):
 		return code.OffsetOutOfRange
@@ -207,9 +215,18 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 	size := len(encoded)
 	f.batches[out], f.space = append(f.batches[out], encoded), encoded[size:]
 	f.memory.Add(int64(size))
+	f.advance(read, next, size)
+	return nil
+}
+
+func setBounds(out *kmsg.FetchResponseTopicPartition, got *broker.Fetched) {
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(got.End), int64(got.End), int64(got.Min)
+}
+
+// advance counts the bytes that a partition has got, and moves its read to the next offset.
+func (f *fetching) advance(read *broker.QueueRead, next message.QueueOffset, size int) {
 	f.size, read.MaxBytes, read.Offset = f.size+size, read.MaxBytes-size, next
 	f.full = f.full || read.MaxBytes <= 0
-	return nil
 }
 
 // spaceFor returns an empty slice with the capacity for a batch of records, which are larger in the classic encoding.

@@ -9,6 +9,13 @@ import (
 // fetchedBatches has the record batches of each partition of a fetch response. kmsg would copy all of them once more.
 type fetchedBatches map[*kmsg.FetchResponseTopicPartition][][]byte
 
+func totalBytes(batches [][]byte) (n int) {
+	for _, b := range batches {
+		n += len(b)
+	}
+	return n
+}
+
 // minSeparateBytes is the size from which a batch is written from its own memory.
 const minSeparateBytes = 2 << 10
 
@@ -25,12 +32,9 @@ func (f fetchedBatches) appendResponse(head []byte, r *kmsg.FetchResponse) (part
 		w.topic(r.Version, &t)
 		w.length(len(t.Partitions))
 		for i := range t.Partitions {
-			p, size := &t.Partitions[i], 0
-			for _, b := range f[p] {
-				size += len(b)
-			}
+			p := &t.Partitions[i]
 			w.partition(r.Version, p)
-			w.length(size) // librdkafka refuses null
+			w.length(totalBytes(f[p])) // librdkafka refuses null
 			for _, b := range f[p] {
 				if len(b) < minSeparateBytes {
 					w.out = append(w.out, b...)

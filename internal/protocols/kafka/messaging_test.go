@@ -1,10 +1,8 @@
 package kafka_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -21,7 +19,6 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
-	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 func TestBothProtocolsShareATopic(t *testing.T) {
@@ -254,15 +251,7 @@ func TestAFetchWithRecordsEndsWhenItsTopicIsDeleted(t *testing.T) {
 	fetch := kafkatest.Fetch("gone", 0, 0)
 	fetch.MinBytes, fetch.MaxWaitMillis = 1<<20, 300_000
 	require.NoError(t, c.Send(fetch))
-	testcluster.Until(t, func() error {
-		response, err := http.Get("http://" + r.nodes[0].Addr() + "/metrics")
-		require.NoError(t, err)
-		defer response.Body.Close()
-		if text, _ := io.ReadAll(response.Body); !bytes.Contains(text, []byte("\nmetaq_kafka_waiting_fetches 1\n")) {
-			return errors.New("the fetch does not wait")
-		}
-		return nil
-	})
+	untilEqual(t, 1, func() float64 { return r.metric("metaq_kafka_waiting_fetches") })
 	require.NoError(t, r.api(http.MethodDelete, "/topics/gone", nil, nil))
 	_, err := c.Receive(fetch) // it gives up long before the wait would end
 	require.NoError(t, err)

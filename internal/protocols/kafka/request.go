@@ -123,6 +123,8 @@ type call struct {
 	buffers  buffers.Set    // of the response
 	batches  fetchedBatches // of a fetch response, or nil
 
+	readAhead func() // runs while the response is written; may be nil
+
 	mu       sync.Mutex // guards the following
 	code     code.Code  // the first error
 	throttle time.Duration

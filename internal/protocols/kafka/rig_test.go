@@ -2,11 +2,14 @@ package kafka_test
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
+	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -77,6 +80,19 @@ func (r *rig) running() (i int) {
 
 func (r *rig) api(method, path string, in, out any) error {
 	return (&apiclient.Client{Address: r.nodes[r.running()].Addr()}).Do(r.t.Context(), method, path, in, out)
+}
+
+// metric returns the value of a series, such as name{label="value"}.
+func (r *rig) metric(series string) (value float64) {
+	response, err := http.Get("http://" + r.nodes[r.running()].Addr() + "/metrics")
+	require.NoError(r.t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	require.NoError(r.t, err)
+	_, rest, _ := strings.Cut(string(text), "\n"+series+" ")
+	_, err = fmt.Sscan(rest, &value)
+	require.NoError(r.t, err, series)
+	return value
 }
 
 func (r *rig) rocket() *client.Client {

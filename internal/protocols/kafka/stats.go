@@ -20,6 +20,8 @@ type counts struct {
 	waitingFetches atomic.Int64
 	rebalances     atomic.Int64 // of earlier terms
 
+	prefetchUsed, prefetchDropped atomic.Int64 // bytes
+
 	mu       sync.Mutex // guards requests
 	requests map[outcome]int64
 }
@@ -48,6 +50,11 @@ func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }
 
 // WaitingFetches is the number of fetches that wait for records.
 func (s *Server) WaitingFetches() int64 { return s.counts.waitingFetches.Load() }
+
+// ReadAhead returns the bytes that were read ahead for consumers and then fetched, and those that were dropped.
+func (s *Server) ReadAhead() (used, dropped int64) {
+	return s.counts.prefetchUsed.Load(), s.counts.prefetchDropped.Load()
+}
 
 // Groups returns the number of members that this node coordinates now, and of the rebalances that it has begun.
 func (s *Server) Groups() (members, rebalances int64) {

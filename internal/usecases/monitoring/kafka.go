@@ -8,6 +8,8 @@ type Kafka interface {
 	Connections() int64
 	// WaitingFetches is the number of fetches that wait for records.
 	WaitingFetches() int64
+	// ReadAhead returns the bytes that were read ahead for consumers and then fetched, and those that were dropped.
+	ReadAhead() (used, dropped int64)
 	// Groups returns the number of members that the node coordinates, and of the rebalances that it has begun.
 	Groups() (members, rebalances int64)
 	// ExpiredGroups is the number of unused groups that the node has deleted.
@@ -32,6 +34,17 @@ func kafkaFamilies() []family {
 			each: func(s *scrape, emit func(float64, ...string)) {
 				if s.opts.Kafka != nil {
 					s.opts.Kafka.Requests(func(request, code string, calls int64) { emit(float64(calls), request, code) })
+				}
+			},
+		},
+		{
+			heading: aboutConnections, name: "metaq_kafka_read_ahead_bytes_total", kind: counter, labels: []string{"outcome"},
+			help: "Records that were read ahead for consumers of a backlog: `used` by the next fetch, or `dropped`.",
+			each: func(s *scrape, emit func(float64, ...string)) {
+				if s.opts.Kafka != nil {
+					used, dropped := s.opts.Kafka.ReadAhead()
+					emit(float64(used), "used")
+					emit(float64(dropped), "dropped")
 				}
 			},
 		},

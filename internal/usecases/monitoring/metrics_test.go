@@ -275,6 +275,7 @@ func BenchmarkMetrics(b *testing.B) {
 type oneFetch struct{}
 
 func (oneFetch) Connections() int64                                 { return 1 }
+func (oneFetch) ReadAhead() (int64, int64)                          { return 0, 0 }
 func (oneFetch) WaitingFetches() int64                              { return 0 }
 func (oneFetch) ExpiredGroups() int64                               { return 0 }
 func (oneFetch) Groups() (members, rebalances int64)                { return 0, 0 }

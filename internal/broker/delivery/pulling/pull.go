@@ -82,8 +82,8 @@ type pull struct {
 
 // resolve looks up the group and the queue of a pull, and refuses it if either may not be read.
 func (p *Pass) resolve(q *pull, r *Request) error {
-	if p.tx.Config.Permission&config.PermRead == 0 {
-		return refusal.New(refusal.NoPermission, "the broker[%s] pulling message is forbidden", p.tx.Config.Name)
+	if err := checkShardReadable(p.tx); err != nil {
+		return err
 	}
 	if r.Groupless {
 		q.group = noGroup
@@ -109,13 +109,32 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 	if q.dest == nil {
 		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
-	if !q.dest.Config.Readable() {
-		return refusal.New(refusal.NoPermission, "the topic[%s] pulling message is forbidden", r.Topic)
+	if err := checkTopicReadable(q.dest, r.Topic); err != nil {
+		return err
 	}
 	if r.QueueID < 0 || r.QueueID >= q.dest.Config.ReadQueues {
 		return refusal.New(refusal.InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.Config.ReadQueues)
 	}
 	q.Queue, q.version = q.dest.Queues.Queues[r.QueueID], p.tx.Version
+	return nil
+}
+
+// CheckReadable returns the refusal of a pull if the permission of the shard or of the topic forbids reading.
+func CheckReadable(tx *store.Tx, t *store.Topic, name []byte) error {
+	return cmp.Or(checkShardReadable(tx), checkTopicReadable(t, name))
+}
+
+func checkShardReadable(tx *store.Tx) error {
+	if tx.Config.Permission&config.PermRead == 0 {
+		return refusal.New(refusal.NoPermission, "the broker[%s] pulling message is forbidden", tx.Config.Name)
+	}
+	return nil
+}
+
+func checkTopicReadable(t *store.Topic, name []byte) error {
+	if !t.Config.Readable() {
+		return refusal.New(refusal.NoPermission, "the topic[%s] pulling message is forbidden", name)
+	}
 	return nil
 }
 
