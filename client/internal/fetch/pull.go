@@ -27,7 +27,7 @@ const (
 const maxPullBytes = 1 << 20
 
 // An answer may have maxPull messages. While more than fewBacklogs queues have a backlog, it may have half as many: their pulls hide the
-// round trip anyway, and would keep twice the memory.
+// round trip anyway, and the garbage collector doubles the memory that they keep, unless it is reused.
 const maxPull, fewBacklogs = 1024, 8
 
 // Pull starts the next pull, unless one is in flight or the buffer is full.
@@ -77,7 +77,7 @@ func (p nextPull[M]) ask(k *cluster.Link) {
 // part returns the queue's part of a pull request.
 func (p nextPull[M]) part() protocol.QueuePull {
 	n := min(max(p.f.portion()/max(p.size.Load(), 1), 1), maxPull) // servers do not heed MaxMsgBytes
-	if p.f.backlogs.Load() > fewBacklogs {
+	if p.f.backlogs.Load() > fewBacklogs && !p.f.Reuses {
 		n = min(n, maxPull/2)
 	}
 	part := protocol.QueuePull{QueueID: p.location.Key.QueueId, Offset: p.from, Max: int32(n)}
