@@ -13,7 +13,7 @@ import (
 // would return memory to the system only to take it again. So while large answers arrive, the process keeps a block that it never touches.
 // The block delays each collection by its size.
 const (
-	headroomBytes = 8 << 20
+	headroomBytes = 5 << 20
 	headroomTime  = time.Second // the first answer that comes so long after the last large one releases the block
 	minLargeBytes = 128 << 10   // of an answer's records in the classic encoding
 )
