@@ -46,6 +46,7 @@ func shrinkTopic(a *actor) {
 	_ = a.record(a.operation(""), func() error { // until reports a failure
 		a.setBreakers("open") // otherwise the groups would have no backlog when the drain begins
 		period.Sleep(a.ctx, backlogTime)
+		began := a.now()
 		if !resize(manage.ResizeRequest{Queues: 1, Drain: true}) {
 			return errPending
 		}
@@ -55,8 +56,27 @@ func shrinkTopic(a *actor) {
 			a.awaitDrain(drainTime)
 		}
 		resize(manage.ResizeRequest{Queues: initialQueues})
+		a.repeatResets(began)
 		return nil
 	})
+}
+
+// repeatResets resets the groups again whose reset has begun after a time. Such a reset may have missed the queues that were removed meanwhile.
+func (a *actor) repeatResets(since time.Duration) {
+	for _, g := range a.topic.groups {
+		var wasReset bool
+		a.locked(func() {
+			wasReset = slices.ContainsFunc(a.disturbances, func(e *event) bool { return e.feature == resetName && e.group == g && e.start >= since })
+		})
+		if !wasReset {
+			continue
+		}
+		a.until("reset "+g.name, func() error {
+			e := a.operation(g.name)
+			e.feature, e.group, e.traits = resetName, g, Replays
+			return a.record(e, func() error { return a.resetToEarliest(g) })
+		})
+	}
 }
 
 // awaitDrain reports whether the further queues are removed within a time, and records when it has seen that.
