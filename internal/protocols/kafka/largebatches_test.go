@@ -16,7 +16,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
-	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 // smallEntries make a log entry take about 7,000 small records.
@@ -84,27 +83,26 @@ func TestTheRestOfABatchIsStoredByTheNextLeader(t *testing.T) {
 	r := newRig(t, 3, smallEntries)
 	c, _ := r.leader("t", -1)
 	c.create("t", 1)
-	c, node := r.leader("t", 0)
+	var node int
+	produce := func(b kafkatest.Batch, want code.Code) (offset int64) { // follows the leader, which can also change on a busy machine
+		untilEqual(t, want, func() (result code.Code) {
+			c, node = r.leader("t", 0)
+			offset, result = c.produce("t", 0, b)
+			return result
+		})
+		return offset
+	}
 	// The log of a leader that has failed in the middle is the same as after a batch with only the first records.
-	untilEqual(t, code.None, func() code.Code { _, result := c.produce("t", 0, counted(0, 15_000)); return result })
-	_, result := c.produce("t", 0, counted(count, 1))
-	require.Equal(t, code.OutOfOrderSequenceNumber, result)
+	produce(counted(0, 15_000), code.None)
+	produce(counted(count, 1), code.OutOfOrderSequenceNumber)
 	whole := counted(0, count)
 	require.NoError(t, c.Send(kafkatest.Produce("t", 0, whole.Bytes())))
 	r.nodes[node].Stop()
 	r.servers[node] = nil
 	for range 2 {
-		testcluster.Until(t, func() error {
-			c, _ = r.leader("t", 0)
-			offset, result := c.produce("t", 0, whole)
-			if result != code.None {
-				return result
-			}
-			require.Zero(t, offset)
-			return nil
-		})
+		require.Zero(t, produce(whole, code.None))
 	}
-	require.EqualValues(t, count, c.send("t", 0, counted(count, 1)))
+	require.EqualValues(t, count, produce(counted(count, 1), code.None))
 	c.requireCounted("t", 0, count+1)
 }
 
