@@ -38,6 +38,7 @@ var layers = []layerRule{
 
 	{path: "internal/base/bounded", layer: -2},
 	{path: "internal/base/textfile", layer: -1},
+	{path: "internal/base/buffers", layer: -1},
 
 	{path: "message", layer: -1},
 	{path: "internal/base/units", layer: 0},
@@ -47,7 +48,6 @@ var layers = []layerRule{
 	{path: "internal/base/jsonout", layer: 0},
 	{path: "internal/base/memory", layer: 0},
 	{path: "internal/base/panics", layer: 0},
-	{path: "internal/base/buffers", layer: 0},
 	{path: "internal/base/blocks", layer: 0},
 	{path: "internal/base/stats", layer: 0},
 	{path: "internal/base/usage", layer: 0},
