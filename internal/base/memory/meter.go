@@ -94,6 +94,9 @@ func (m *Meter) ReadAll(r io.Reader, limit int) (data []byte, read int, err erro
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, read, err
 	}
+	if read == 0 {
+		return nil, 0, nil
+	}
 	data = buffers.NewUncleared(read)[:0]
 	for _, piece := range pieces {
 		data = append(data, piece...)
