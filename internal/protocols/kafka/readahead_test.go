@@ -18,15 +18,18 @@ const (
 	backlogRecords, backlogFetchBytes = 3000, 300 << 10
 )
 
+func backlogBatch(partition, first int) (b kafkatest.Batch) {
+	for i := range 500 {
+		b.Records = append(b.Records, mixedRecord(partition, first+i))
+	}
+	return b
+}
+
 func (c conn) fillBacklog(partitions int32) conn {
 	c.create("T", partitions)
 	for p := range partitions {
 		for first := 0; first < backlogRecords; first += 500 {
-			var b kafkatest.Batch
-			for i := range 500 {
-				b.Records = append(b.Records, mixedRecord(int(p), first+i))
-			}
-			c.send("T", p, b)
+			c.send("T", p, backlogBatch(int(p), first))
 		}
 	}
 	return c
@@ -120,4 +123,36 @@ func TestRecordsThatWereReadAheadAreDroppedAfterAChange(t *testing.T) {
 			untilEqual(t, true, func() bool { return r.metric(droppedAhead) > 0 })
 		})
 	}
+}
+
+func TestABacklogGoesOnInOrderAtTheNextLeader(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	c, _ := r.leader("T", -1)
+	c.create("T", 1)
+	for first := 0; first < backlogRecords; first += 500 {
+		b := backlogBatch(0, first)
+		b.Producer, b.Sequence = 4711, int32(first) // so a repetition is stored once
+		untilEqual(t, code.None, func() (result code.Code) {
+			c, _ = r.leader("T", 0)
+			_, result = c.produce("T", 0, b)
+			return result
+		})
+	}
+	var request *kmsg.FetchRequest
+	untilEqual(t, true, func() bool { // on a busy machine, the lead can also move by itself
+		c, _ = r.leader("T", 0)
+		request = backlogFetch(1)
+		for range 2 {
+			if c.fetchBacklog(request) != code.None {
+				return false
+			}
+		}
+		return r.api(http.MethodPost, "/cluster/move-leader", struct{}{}, nil) == nil && c.fetchBacklog(request) == code.NotLeaderOrFollower
+	})
+	untilEqual(t, backlogRecords, func() int64 {
+		c, _ = r.leader("T", 0)
+		c.fetchBacklog(request)
+		return request.Topics[0].Partitions[0].FetchOffset
+	})
 }
