@@ -26,8 +26,8 @@ const (
 // maxPullBytes is how much one answer may have. Apache's brokers have a limit of their own.
 const maxPullBytes = 1 << 20
 
-// An answer may have maxPull messages. While more than fewBacklogs queues have a backlog, it may have half as many: their pulls hide the
-// round trip anyway, and the garbage collector doubles the memory that they keep, unless it is reused.
+// An answer may have maxPull messages. While more than fewBacklogs queues have a backlog, it may have half as many, which saves memory.
+// So many concurrent pulls hide the round trip anyway. A fetcher that reuses its memory keeps the full size.
 const maxPull, fewBacklogs = 1024, 8
 
 // Pull starts the next pull, unless one is in flight or the buffer is full.
