@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -14,6 +15,7 @@ type Records struct {
 	Next     int64  // offset for the next pull
 	Min, Max int64  // offsets of the oldest message and of the next message to be stored
 	Moved    bool   // true if the requested offset is outside the queue, or if the group's offset was reset to Next
+	Aborted  int64  // how many offsets before Next were skipped because their Kafka transaction was aborted
 }
 
 // Bits of the header field sysFlag of a pull request.
@@ -50,6 +52,7 @@ func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, 
 		return Records{}, err
 	}
 	r := Records{Next: result.NextBeginOffset, Min: result.MinOffset, Max: result.MaxOffset, Moved: answer.Code == protocol.RespPullOffsetMoved}
+	r.Aborted, _ = strconv.ParseInt(answer.Ext.Text(protocol.FieldAborted), 10, 64) // usually absent
 	if answer.Code == protocol.RespSuccess {
 		r.Bytes = answer.Body
 	}

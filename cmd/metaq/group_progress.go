@@ -102,7 +102,7 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 
 // warnOfLagCause prints a cause of the group's lag, if the server knows one for certain.
 func warnOfLagCause(cmd *cobra.Command, g *manage.Group) {
-	switch {
+	switch held := slices.IndexFunc(g.Queues, func(q manage.Progress) bool { return q.HeldBy != "" }); {
 	case g.Name == "": // the group was not read
 	case !g.Config.Consume:
 		cli.Done(cmd, "note: consuming is switched off for this group")
@@ -112,6 +112,8 @@ func warnOfLagCause(cmd *cobra.Command, g *manage.Group) {
 		cli.Warn(cmd, g.Caveats.Hold)
 	case g.Rebalancing:
 		cli.Done(cmd, "note: the group is in a rebalance, so no partition has a member")
+	case held >= 0:
+		cli.Done(cmd, "note: the group waits for the open Kafka transaction of %s: see `metaq txn kafka list`", g.Queues[held].HeldBy)
 	}
 }
 

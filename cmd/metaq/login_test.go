@@ -125,7 +125,7 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 		"message consume": "--topic T --group G --idle 1ms",
 		"offset":          "--group G --topic T", "offset reset": "--group G --topic T --to earliest", "offset clone": "--group H --from G --topic T",
 		"export": "--topic T --to " + t.TempDir(),
-		"timer":  "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id, "txn branch list": "",
+		"timer":  "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id, "txn branch list": "", "txn kafka list": "",
 		"cluster": "n:1", "cluster status": "", "cluster spools": "", "cluster takeover": "", "cluster show": "", "cluster config": "", "cluster rebalance": "", "cluster recover": "--shard broker-a",
 	}
 	secret := l.saved("wrong")

@@ -64,7 +64,8 @@ var pendingStates = []pendingState{
 // statesOutsideThePlan are the kinds of state that a plan does not list, with the reason.
 var statesOutsideThePlan = map[string]string{
 	"XA branches": "they refuse a deletion themselves", "Spools": "they are kept for an operator", "Imports": "the source has the messages",
-	"Sequences": "a plan lists Kafka's partitions, see package kafka",
+	"Sequences": "a plan lists Kafka's partitions, see package kafka", "Open Kafka transactions": "package kafka plays them",
+	"Aborted offsets": "nothing of them is pending, see package kafka",
 }
 
 func TestThePlanCoversTheInventory(t *testing.T) {

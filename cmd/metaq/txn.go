@@ -14,10 +14,10 @@ import (
 func newTxn() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use:     "txn",
-		Short:   "List, show, commit and roll back open transactions and XA branches",
+		Short:   "List, show, commit and roll back open transactions, XA branches and Kafka transactions",
 		Example: "  metaq txn list\n  metaq txn show 1048576\n  metaq txn commit 1048576 --yes",
 	})
-	cmd.AddCommand(newTxnList(), newTxnShow(), newTxnCommit(), newTxnRollback(), newTxnResume(), newTxnBranch())
+	cmd.AddCommand(newTxnList(), newTxnShow(), newTxnCommit(), newTxnRollback(), newTxnResume(), newTxnBranch(), newTxnKafka())
 	return cmd
 }
 

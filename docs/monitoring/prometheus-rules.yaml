@@ -72,6 +72,10 @@ groups:
         expr: max by (job, shard) (metaq_transaction_oldest_age_seconds) > 300
         labels: {severity: warning}
         annotations: {summary: "A transaction on shard {{ $labels.shard }} is undecided; run metaq txn list."}
+      - alert: MetaQKafkaTransactionStuck
+        expr: max by (job, shard) (metaq_kafka_transaction_oldest_age_seconds) > 300
+        labels: {severity: warning}
+        annotations: {summary: "A Kafka transaction holds up consumers on shard {{ $labels.shard }}; run metaq txn kafka list."}
       - alert: MetaQDelayedMessagesLate
         expr: metaq_timer_overdue_seconds > 10
         for: 5m

@@ -37,6 +37,8 @@ type AppendRequest struct {
 	Members   []byte    // see [message.BatchReader]
 	BornTimes []int64   // of each member, in ms
 	Sequence  *Sequence // nil: a repeated request is stored again
+	// Transaction is that of the batch, which then has a sequence. The coordinator must have added the shard to it.
+	Transaction *entry.ProducerTransaction `cbor:",omitempty"`
 	// LargeProperties is set if the properties of a batch member may not fit into a record.
 	LargeProperties bool `cbor:",omitempty"`
 	// Merged says that the members were sent as single messages. A topic that would treat them otherwise in a batch refuses the request.
@@ -99,6 +101,9 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 	if r.LargeProperties {
 		format = sending.OverflowFormat
 	}
+	if r.Transaction != nil {
+		format = entry.FormatProducerTransactions
+	}
 	if !r.Merged || r.Sequence != nil {
 		if err := b.RequireFormat(ctx, format); err != nil {
 			return Appended{}, err
@@ -114,6 +119,9 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 	out, err := store(ctx, c, r)
 	if err != nil && refusal.Of(err).Detail == refusal.OutOfSequence && !b.isLarge(r) && b.storedInPart(r) {
 		out, err = b.appendLarge(ctx, c, r)
+	}
+	if err == nil && r.Transaction != nil && b.isAborted(r.Topic, r.Queue, out.Offset) {
+		return Appended{}, errTransactionEnded
 	}
 	if err == nil && out.Time == 0 && out.Offset >= out.Min { // a repeated or large batch has the time of its first message
 		out.Time = b.Admin(c).StoredAt(r.Topic, r.Queue, out.Offset)
@@ -147,7 +155,7 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 	if err != nil {
 		return err
 	}
-	t, err := l.writableTopic(&r.QueueRef)
+	t, err := l.appendableTopic(r)
 	if err != nil {
 		l.refund(admitted, send)
 		return err
@@ -174,8 +182,18 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 		return nil
 	}
 	f.batch.CommandWithOffset(numbered, first)
+	r.addToTransaction(&f.batch, first)
 	f.producers = append(f.producers, producer.KeyOf(numbered))
 	return nil
+}
+
+// appendableTopic returns the topic of a request if its queue accepts the batch.
+func (l *Loop) appendableTopic(r *AppendRequest) (*store.Topic, error) {
+	t, err := l.writableTopic(&r.QueueRef)
+	if err != nil {
+		return nil, err
+	}
+	return t, l.checkTransaction(t, r)
 }
 
 // writableTopic returns the topic of a queue if the queue accepts sends. Other clients learn this from the route. Kafka's producers cannot

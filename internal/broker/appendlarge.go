@@ -21,8 +21,9 @@ import (
 // producer's batch are stored by then, so that any leader can store the rest of a repeated batch.
 
 const (
-	partBytes     = 256 << 10 // of the records of a part, unless it has only one
-	producerBytes = 256       // more than the command ProducerBatch takes
+	partBytes        = 256 << 10 // of the records of a part, unless it has only one
+	producerBytes    = 256       // more than the command ProducerBatch takes
+	transactionBytes = 2 << 10   // more than the command TransactionBatch takes
 )
 
 var (
@@ -40,7 +41,14 @@ func tooLargeForEntry(why string) error {
 // isLarge reports whether a batch may exceed the limits of a send.
 func (b *Broker) isLarge(r *AppendRequest) bool {
 	return !r.Merged && (len(r.BornTimes) > message.MaxBatch || len(r.Members) > b.Config().MaxMessageBytes ||
-		sending.StoredBytes(r.Topic, len(r.BornTimes), len(r.Members)) > b.Shard().MaxBatch())
+		sending.StoredBytes(r.Topic, len(r.BornTimes), len(r.Members))+r.transactionBytes() > b.Shard().MaxBatch())
+}
+
+func (r *AppendRequest) transactionBytes() int {
+	if r.Transaction == nil {
+		return 0
+	}
+	return transactionBytes
 }
 
 // storedInPart reports whether an earlier leader, with smaller limits, has stored only the beginning of a batch.
@@ -158,7 +166,7 @@ func firstMemberBytes(members []byte) int {
 
 // reserve checks the queue, and is [Loop.reserveSequence] for the messages that are not stored yet.
 func (a *largeAppend) reserve(l *Loop) (original *sending.Sent, _ error) {
-	t, err := l.writableTopic(&a.QueueRef)
+	t, err := l.appendableTopic(a.AppendRequest)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +181,7 @@ func (a *largeAppend) reserve(l *Loop) (original *sending.Sent, _ error) {
 
 // encode fills the Loop's batches. It releases the state lock between them.
 func (a *largeAppend) encode(l *Loop, admitted admission.AdmittedSend, parts []*sending.Request) error {
-	maxBytes := l.b.Shard().MaxBatch() - producerBytes
+	maxBytes := l.b.Shard().MaxBatch() - producerBytes - a.transactionBytes()
 	for len(parts) > 0 {
 		b := &l.cur.batch
 		msgs, records, keys, claims := len(b.Msgs), len(b.Records), len(b.Keys), len(b.Claims)
@@ -217,6 +225,7 @@ func (a *largeAppend) endEntry(l *Loop) {
 		b, sofar := &l.cur.batch, *a.numbered
 		sofar.Count = int32(a.resumed + a.earlier + len(b.Msgs))
 		b.CommandWithOffset(&sofar, 0)
+		a.addToTransaction(b, 0)
 	}
 	l.end()
 }

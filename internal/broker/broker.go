@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/base/keylock"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -166,9 +167,10 @@ type Broker struct {
 	consumers *pool.Pool // for pulls and pops that need the disk: all wait in the budget, which decides their order
 	syncing   *pool.Pool // for the steps of XA branches: it is large, so that many share a sync
 	callbacks replies.Callbacks
-	appending sync.Map      // by producer.Key: see Loop.reserveSequence
-	calls     sync.Pool     // of *call
-	closed    chan struct{} // by Close
+	appending sync.Map           // by producer.Key: see Loop.reserveSequence
+	ending    keylock.Set[int64] // by producer: see EndProducerTransaction
+	calls     sync.Pool          // of *call
+	closed    chan struct{}      // by Close
 	closing   sync.Once
 	onTopics  atomic.Pointer[func([]string)]
 }

@@ -112,7 +112,7 @@ func stored(t *testing.T, b *Broker, topics map[string]bool) (all map[shard.Lost
 		for _, q := range topic.Queues {
 			var entries [64]queue.Entry
 			for off := q.Min(); off < q.End(); {
-				found, err := b.store.Entries(q, off, entries[:])
+				found, err := b.store.RawEntries(q, off, entries[:])
 				if errors.Is(err, kv.ErrDamaged) {
 					return nil, err
 				}

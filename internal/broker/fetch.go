@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -21,6 +22,8 @@ type FetchRequest struct {
 	MaxBytes int // of the records in the classic encoding; it is exceeded by at most one
 	// Packed allows packed records in the result. An earlier release ignores the field.
 	Packed bool `cbor:",omitempty"`
+	// Uncommitted also reads the messages of open transactions, and those behind them.
+	Uncommitted bool `cbor:",omitempty"`
 }
 
 // QueueRead is the part of a [FetchRequest] for one queue.
@@ -34,11 +37,23 @@ type QueueRead struct {
 type Fetched struct {
 	Refusal  *refusal.Error
 	Min, End message.QueueOffset
+	Unstable int64               `cbor:",omitempty"` // offsets from the first one of an open transaction to End
 	Next     message.QueueOffset // where to go on; outside Min and End if the read began there
 	Records  [][]byte            // each is a packed.Stream
 	Bytes    int                 `cbor:",omitempty"` // of the records in the classic encoding
 	Buffers  buffers.Set         `cbor:"-"`          // of Records; the receiver may release them
 	Held     bool                // a rate limit has delayed the read
+}
+
+// StableEnd is the first offset of an open transaction, or else End.
+func (f *Fetched) StableEnd() message.QueueOffset { return f.End - message.QueueOffset(f.Unstable) }
+
+// Limit is the offset at which a reader has to stop.
+func (f *Fetched) Limit(uncommitted bool) message.QueueOffset {
+	if uncommitted {
+		return f.End
+	}
+	return f.StableEnd()
 }
 
 // Fetch reads each queue from an offset on, without waiting for messages.
@@ -57,7 +72,7 @@ func (b *Broker) Fetch(ctx context.Context, c *Caller, r *FetchRequest) ([]Fetch
 	for i := range out {
 		read := &r.Reads[i]
 		if out[i].Refusal == nil && left > 0 {
-			b.fetchQueue(ctx, c, &read.QueueRef, min(max(read.MaxBytes, 1), left), r.Packed, &out[i])
+			b.fetchQueue(ctx, c, &read.QueueRef, min(max(read.MaxBytes, 1), left), r, &out[i])
 			left -= out[i].Bytes
 		}
 	}
@@ -89,6 +104,7 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 		return err
 	}
 	q := t.Queue(read.Queue)
+	f.Unstable = int64(q.End() - q.StableEnd())
 	if f.Min, f.End, f.Next = q.Min(), q.End(), read.Offset; t.Config.Compacted() && f.Next >= 0 {
 		f.Next = max(f.Next, f.Min) // newer messages stand for the missing ones
 	}
@@ -99,17 +115,17 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 }
 
 // fetchQueue pulls from one queue until it has about maxBytes.
-func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, packed bool, f *Fetched) {
+func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, fetch *FetchRequest, f *Fetched) {
 	r := pulling.Request{
 		Group: pulling.NoGroup, Groupless: true, QueueID: q.Queue, Commit: offset.None, HasExpression: true, Expression: []byte("*"),
-		Max: int32(b.Config().MaxPullMessages),
+		Max: int32(b.Config().MaxPullMessages), Uncommitted: fetch.Uncommitted,
 	}
-	for f.Next >= f.Min && f.Next < f.End && f.Bytes <= maxBytes*3/4 { // a pull for the rest would cost as much as a full one
+	for f.Next >= f.Min && f.Next < f.Limit(fetch.Uncommitted) && f.Bytes <= maxBytes*3/4 { // a pull for the rest would cost as much as a full one
 		own := r
 		own.Topic, own.Offset, own.MaxBytes = []byte(q.Topic), f.Next, maxBytes-f.Bytes
 		a, err := b.call(ctx, func(l *Loop, to Reply) {
 			answer := to.Conn.(*call) //nolint:forcetypeassert // a call is its own connection
-			answer.unparsed, answer.packed = true, packed
+			answer.unparsed, answer.packed = true, fetch.Packed
 			l.Pull(c, &own, to)
 		})
 		got := &a.pulled
@@ -119,7 +135,7 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 			}
 			break
 		}
-		f.Min, f.End = got.Min, got.Max
+		f.Min, f.End, f.Unstable = got.Min, got.Max, int64(got.Max-got.Stable)
 		if got.Status == pulling.OffsetTooSmall || got.Next <= f.Next {
 			f.Held = got.Idle() // otherwise the disk is busy, and the client asks again
 			break
@@ -131,8 +147,8 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 	}
 }
 
-// AwaitMessages returns when one of some queues no longer ends at its offset, or after a time. It reads nothing, so it needs no right.
-func (b *Broker) AwaitMessages(ctx context.Context, reads []QueueRead, wait time.Duration) {
+// AwaitMessages returns when one of some queues has more to read at its offset, or after a time. It reads nothing, so it needs no right.
+func (b *Broker) AwaitMessages(ctx context.Context, reads []QueueRead, uncommitted bool, wait time.Duration) {
 	arrived, parked := make(chan struct{}, 1), make([]waiters.Waiter, len(reads))
 	notify := func() {
 		select {
@@ -143,7 +159,7 @@ func (b *Broker) AwaitMessages(ctx context.Context, reads []QueueRead, wait time
 	tx := b.store.Begin()
 	for i := range reads {
 		t, err := reads[i].find(tx)
-		if err != nil || t.Queue(reads[i].Queue).End() != reads[i].Offset {
+		if err != nil || !mustWait(t.Queue(reads[i].Queue), reads[i].Offset, uncommitted) {
 			notify()
 			break
 		}
@@ -161,4 +177,8 @@ func (b *Broker) AwaitMessages(ctx context.Context, reads []QueueRead, wait time
 	for i := range parked {
 		parked[i].Leave()
 	}
+}
+
+func mustWait(q *queue.Queue, at message.QueueOffset, uncommitted bool) bool {
+	return at == q.End() || !uncommitted && q.StableEnd() <= at && at < q.End()
 }

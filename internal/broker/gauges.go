@@ -29,6 +29,8 @@ type Gauges struct {
 	Branches  int           // of XA: prepared, or decided by an operator and not forgotten
 	BranchAge time.Duration // of the oldest of them; 0 when there is none
 
+	KafkaTransactions sample.KafkaTransactions
+
 	Dedup, DedupBytes, DedupLimit int // messages in the windows of topics that store once, their memory, and how many there may be
 
 	Popped int // messages that groups have popped and not acknowledged, but for those in order
@@ -57,6 +59,13 @@ func (b *Broker) Gauges() Gauges {
 	for prepared := range b.prepared.All() {
 		g.Branches, g.BranchAge = g.Branches+1, max(g.BranchAge, time.Duration(now-prepared.Time)*time.Millisecond)
 	}
+	for t := range b.store.Transactions.All() {
+		k, age := &g.KafkaTransactions, time.Duration(max(now-t.Began, 0))*time.Millisecond
+		k.Open++
+		if age >= k.Age {
+			k.Age, k.Oldest = age, t.ID
+		}
+	}
 	g.LiteTopics = b.store.Queues.LiteCount()
 	g.Dedup, g.DedupBytes, _ = b.windows.Usage()
 	g.DedupLimit = b.store.Config().MaxDedup
@@ -79,6 +88,7 @@ func (b *Broker) sampleScheduled(r *sample.Replica) {
 	r.Timers, r.TimerOverdue = int64(g.Timers), g.TimerOverdue
 	r.Transactions, r.TransactionAge, r.TransactionGroup = int64(g.Transactions), g.TransactionAge, g.TransactionGroup
 	r.Branches, r.BranchAge = int64(g.Branches), g.BranchAge
+	r.KafkaTransactions = g.KafkaTransactions
 }
 
 // Errors of Ready.

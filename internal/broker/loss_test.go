@@ -136,7 +136,7 @@ func TestTheEndOfAQueueAtALossIsFoundInTheArchivesCatalog(t *testing.T) {
 		v := startSoleVoter(t, vfs.NewMem(), false)
 		v.send(12)
 		w, _ := v.store.Window("T", 0)
-		index, err := v.store.Entries(w.Queue, 0, make([]queue.Entry, 12))
+		index, err := v.store.RawEntries(w.Queue, 0, make([]queue.Entry, 12))
 		require.NoError(t, err)
 		require.NoError(t, v.store.Do(t.Context(), &entry.TrimQueues{Topic: "T", Items: []entry.QueueAt{{Offset: 9}}}))
 		for first := 0; first < 9; first += 3 {

@@ -103,6 +103,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	p.b.Clients.Beat(&clients.Client{ID: "p", Peer: quiet{}}, &clients.Heartbeat{Producers: []string{"P0"}})
 	p.End()
 	x := &randomTransactions{b: b, rng: rng}
+	serials := map[int64]int64{}
 	for range 1500 {
 		name := fmt.Sprint("T", rng.IntN(5))
 		g := fmt.Sprint("G", rng.IntN(4))
@@ -172,6 +173,8 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 				QueueRef: QueueRef{Topic: name, TopicID: topic.ID, Queue: rng.Int32N(2)}, Members: message.AppendBatchMember(nil, 0, []byte(g), nil), BornTimes: []int64{1},
 				Sequence: &Sequence{Producer: rng.Int64N(2), Epoch: rng.Int32N(2), First: rng.Int32N(3)},
 			})
+		case 18, 19, 20:
+			randomProducerTransaction(t, b, rng, name, serials)
 		default:
 			randomPass(p, rng, name, g, x)
 		}
@@ -189,6 +192,25 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	cancel()
 	require.NoError(t, <-ended)
 	require.NoError(t, b.Close())
+}
+
+// randomProducerTransaction adds a batch to the transaction of one of a few producers, or ends that transaction.
+func randomProducerTransaction(t *testing.T, b *Broker, rng *rand.Rand, name string, serials map[int64]int64) {
+	producer := 10 + rng.Int64N(3)
+	txn := entry.ProducerTransaction{Producer: producer, Serial: serials[producer] + 1, ID: fmt.Sprint("job-", producer)}
+	if rng.IntN(5) == 0 {
+		serials[producer]++
+		if rng.IntN(4) != 0 { // otherwise the next transaction finds this one open
+			_, err := b.EndProducerTransaction(t.Context(), &EndRequest{EndProducerTransaction: entry.EndProducerTransaction{Producer: producer, Serial: txn.Serial, Commit: rng.IntN(2) == 0}})
+			require.NoError(t, err)
+		}
+		return
+	}
+	topic, _ := b.store.Topic(name)
+	_, _ = b.Append(t.Context(), tester, &AppendRequest{ // the topic may be missing, or deduplicate
+		QueueRef: QueueRef{Topic: name, TopicID: topic.ID, Queue: rng.Int32N(2)}, Members: message.AppendBatchMember(nil, 0, []byte(name), nil), BornTimes: []int64{1},
+		Sequence: &Sequence{Producer: rng.Int64()}, Transaction: &txn,
+	})
 }
 
 // randomCompaction sends to a topic that keeps the newest of each key, and compacts it.

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/base/packed"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
@@ -57,6 +58,7 @@ func (r *refold) open(t *testing.T) {
 	r.queues = queue.New(5000)
 	offsets := offset.New()
 	r.views = []shard.View{r.queues, topic.New(), group.New(), offsets, timer.New(), txn.New(), pop.New(offsets), setting.New(), owner.New(), override.New(), record.New(), dedup.New(), branch.New(), producer.New(), r.queues.Records(), archive.New(), key.New(slog.New(slog.DiscardHandler))}
+	r.views = append(r.views, store.NewTransactions(r.queues, func() message.Position { return 0 }))
 	have := map[string]bool{}
 	for _, v := range r.views {
 		have[path.Base(reflect.TypeOf(v).Elem().PkgPath())] = true

@@ -38,7 +38,7 @@ func (b *Broker) fill(t *testing.T, thousands int) {
 func (b *Broker) indexedBytes(t *testing.T) (bytes int64) {
 	w, _ := b.store.Window("T", 0)
 	for at := w.Low; at < w.High; {
-		entries, err := b.store.Entries(w.Queue, at, make([]queue.Entry, 500))
+		entries, err := b.store.RawEntries(w.Queue, at, make([]queue.Entry, 500))
 		require.NoError(t, err)
 		for _, e := range entries {
 			bytes, at = bytes+int64(e.Size), e.Offset+1

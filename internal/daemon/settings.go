@@ -115,10 +115,14 @@ type Settings struct {
 	RejectTransactions       bool
 
 	// Limits.
-	MaxConnections         int
-	IdleTimeout            time.Duration
-	ClientExpiry           time.Duration
-	KafkaSessionTimeout    time.Duration
+	MaxConnections      int
+	IdleTimeout         time.Duration
+	ClientExpiry        time.Duration
+	KafkaSessionTimeout time.Duration
+
+	KafkaMaxTransactionTimeout time.Duration
+	MaxTransactionalIDs        int
+
 	LockLease              time.Duration
 	MaxWaiters             int
 	MaxReplies             int

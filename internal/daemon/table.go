@@ -307,6 +307,14 @@ var Table = slices.Concat([]Setting{
 		Help:    "Time without a heartbeat after which a Kafka consumer with `group.protocol=consumer` loses its partitions.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.KafkaSessionTimeout }, time.Second, 30*time.Minute),
 	}, {
+		Name: "kafka-max-transaction-timeout", Group: "Limits", Default: "1h", Reloadable: true,
+		Help:    "Maximum `transaction.timeout.ms` of a Kafka producer. An open transaction holds up the consumers of its queues for that long at most.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.KafkaMaxTransactionTimeout }, time.Second, 7*24*time.Hour),
+	}, {
+		Name: "max-transactional-ids", Group: "Limits", Default: "100000", Reloadable: true,
+		Help:    "Maximum transactional IDs of Kafka's producers. At the limit, an ID expires after an hour without use, and otherwise after seven days.",
+		binding: integer(func(s *Settings) *int { return &s.MaxTransactionalIDs }, 1, 10_000_000),
+	}, {
 		Name: "lock-lease", Group: "Limits", Default: "1m", Reloadable: true,
 		Help:    "Time without renewal after which an ordered consumer loses its queue lock. Clients renew every 20 s, and stop consuming after 30 s without a renewal.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.LockLease }, 100*time.Millisecond, 24*time.Hour),

@@ -54,10 +54,11 @@ func (g *Gateway) Layout(topic string) (parts []Part, err error) {
 
 // Seek asks for the first offset of a queue, unless End or Time is set.
 type Seek struct {
-	Topic string
-	Queue int32
-	End   bool  // the offset of the next message
-	Time  int64 // ms: that of the first message stored then or later
+	Topic  string
+	Queue  int32
+	End    bool  // the offset of the next message
+	Stable bool  `cbor:",omitempty"` // with End: the first offset of an open transaction, if there is one
+	Time   int64 // ms: that of the first message stored then or later
 }
 
 var seekOp = leader.Op[Seek, message.QueueOffset]{Name: "seek", Repeatable: true}
@@ -73,6 +74,8 @@ func serveSeek(ctx context.Context, b *broker.Broker, c *broker.Caller, s Seek) 
 		return 0, refusal.New(refusal.InvalidQueue, "topic %s has no queue %d: it has %d on each shard", s.Topic, s.Queue, max(t.ReadQueues, t.WriteQueues))
 	case s.Time != 0:
 		return b.Admin(c).SearchOffset(ctx, s.Topic, s.Queue, s.Time, false)
+	case s.End && s.Stable:
+		return b.StableEnd(s.Topic, s.Queue), nil
 	}
 	return b.Bound(ctx, c, s.Topic, s.Queue, s.End)
 }

@@ -18,8 +18,9 @@ import (
 // These operations are for clients that address queues by partition numbers, and whose groups have a coordinator.
 
 type awaitRequest struct {
-	Reads []broker.QueueRead
-	Wait  time.Duration
+	Reads       []broker.QueueRead
+	Wait        time.Duration
+	Uncommitted bool `cbor:",omitempty"`
 }
 
 type specialRequest struct {
@@ -59,7 +60,7 @@ func (g *Gateway) handlePartitions() {
 		return b.Fetch(ctx, c, r)
 	})
 	handle(g, awaitOp, func(ctx context.Context, b *broker.Broker, _ *broker.Caller, r awaitRequest) (none, error) {
-		b.AwaitMessages(ctx, r.Reads, r.Wait)
+		b.AwaitMessages(ctx, r.Reads, r.Uncommitted, r.Wait)
 		return none{}, nil
 	})
 	handle(g, findTimeOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, s Seek) (queue.Found, error) {
@@ -142,8 +143,8 @@ func (s *Session) Fetch(ctx context.Context, shard string, r *broker.FetchReques
 }
 
 // AwaitMessages is [broker.Broker.AwaitMessages] at a shard.
-func (s *Session) AwaitMessages(ctx context.Context, shard string, reads []broker.QueueRead, wait time.Duration) error {
-	return errorOf(poll(ctx, s, awaitOp, shard, wait, false, func(left time.Duration) awaitRequest { return awaitRequest{reads, left} }))
+func (s *Session) AwaitMessages(ctx context.Context, shard string, reads []broker.QueueRead, uncommitted bool, wait time.Duration) error {
+	return errorOf(poll(ctx, s, awaitOp, shard, wait, false, func(left time.Duration) awaitRequest { return awaitRequest{reads, left, uncommitted} }))
 }
 
 // FindTime is [admin.Admin.FindTime] at a shard.

@@ -8,17 +8,19 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/imports"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // useCases are the services that build on package manage, one for each subject.
 type useCases struct {
-	archival      *archival.Service
-	browse        *browse.Service
-	deadLetters   *deadletters.Service
-	deferred      *deferred.Service
-	importService *imports.Service
-	topology      *topology.Service
+	archival          *archival.Service
+	browse            *browse.Service
+	deadLetters       *deadletters.Service
+	deferred          *deferred.Service
+	importService     *imports.Service
+	kafkaTransactions *kafkatxn.Service
+	topology          *topology.Service
 }
 
 // openUseCases needs n.router and n.manage.
@@ -34,7 +36,8 @@ func (n *Server) openUseCases() {
 	n.archival = archival.New(n.router, n.manage, archival.Options{Owner: owner})
 	n.browse = browse.New(n.router, n.manage)
 	n.deadLetters = deadletters.New(n.router, n.manage, n.browse)
-	n.deferred = deferred.New(n.manage)
+	n.openKafkaTransactions()
+	n.deferred = deferred.New(n.manage, n.kafkaTransactions)
 	n.importService = imports.New(n.router, n.manage, importOptions)
 	n.topology = topology.New(n.router, n.manage, topologyOptions)
 }

@@ -162,6 +162,7 @@ func (n *node) requireRecords(name string, format int) {
 		in := func(offset int64) place { return place{queue{"broker-d", 0}, offset} }
 		require.Equal(t, map[place]string{in(1): "stays", in(2): "new"}, n.read("thinned"))
 		require.Contains(t, n.must("message", "get", "--topic", "thinned", "--output", "json"), `"`+strings.Repeat("t", 40_000)+`"`)
+		require.Equal(t, map[place]string{{queue{"broker-b", 0}, 1}: "committed"}, n.read("transacted"), "the restore aborts the open transaction")
 	}
 }
 

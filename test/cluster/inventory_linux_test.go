@@ -218,6 +218,7 @@ func (s *scenario) takeOver() {
 	survivor.awaitAnswer("run `metaq cluster takeover`", "cluster", "status")
 	survivor.runOwn("", "cluster", "takeover", "--yes")
 	s.requireThere(survivor, inventory.Kept)
+	s.requireDropped(survivor)
 
 	require.NoError(s.t, os.RemoveAll(voter.path("data"))) // a mistake: it founds a cluster
 	s.start(voter)
@@ -270,6 +271,7 @@ func (s *scenario) restore() {
 	restored, said := n.restoreBackup()
 	require.Contains(s.t, said, "the import of "+importedShard+" is held")
 	s.requireThere(restored, inventory.Kept)
+	s.requireDropped(restored)
 	s.each(func(_ string, k stateKind) { k.finish(restored) }, inventory.Kept)
 	status := restored.awaitStatus("aware of the loss", func(s health.Status) bool { return len(s.Losses) == len(s.Shards) })
 	for _, loss := range status.Losses {

@@ -68,6 +68,7 @@ func stateKinds() map[string]stateKind {
 		},
 		"Timers": timerKind(), "Half messages": halfKind(), "XA branches": branchKind(), "Leases": leaseKind(), "Dead letters": letterKind(), "Imports": importKind(),
 		"Sequences": sequenceKind(), "Archived messages": archiveKind(), "Retained messages": retainedKind(),
+		"Open Kafka transactions": openTransactionKind(), "Aborted offsets": abortedKind(),
 	}
 }
 

@@ -56,15 +56,7 @@ func sequenceKind() stateKind {
 
 // produceNumbered sends batches over one connection to the partition's leader, or to the node if there is none. The last one has to get a code.
 func (n *node) produceNumbered(first []byte, want code.Code, more ...[]byte) error {
-	ready, err := localcluster.ReadReady(n.server.ReadyFile())
-	if err != nil {
-		return err
-	}
-	address, err := leaderOfPartition(ready.Addresses["kafka"])
-	if err != nil {
-		return err
-	}
-	c, err := kafkatest.Dial(address)
+	c, err := n.dialLeader(numberedTopic, statePartition)
 	if err != nil {
 		return err
 	}
@@ -80,18 +72,31 @@ func (n *node) produceNumbered(first []byte, want code.Code, more ...[]byte) err
 	return errorUnless(got == want, fmt.Sprint("the batch got ", got))
 }
 
-func leaderOfPartition(address string) (string, error) {
+// dialLeader connects to the leader of a partition, or to the node if there is none.
+func (n *node) dialLeader(topic string, partition int) (*kafkatest.Conn, error) {
+	ready, err := localcluster.ReadReady(n.server.ReadyFile())
+	if err != nil {
+		return nil, err
+	}
+	address, err := leaderOfPartition(ready.Addresses["kafka"], topic, partition)
+	if err != nil {
+		return nil, err
+	}
+	return kafkatest.Dial(address)
+}
+
+func leaderOfPartition(address, topic string, partition int) (string, error) {
 	c, err := kafkatest.Dial(address)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	m, err := kafkatest.Do[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(numberedTopic)}}})
-	if err != nil || len(m.Topics[0].Partitions) <= statePartition {
+	m, err := kafkatest.Do[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	if err != nil || len(m.Topics[0].Partitions) <= partition {
 		return address, err
 	}
 	if i := slices.IndexFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool {
-		return b.NodeID == m.Topics[0].Partitions[statePartition].Leader
+		return b.NodeID == m.Topics[0].Partitions[partition].Leader
 	}); i >= 0 {
 		address = net.JoinHostPort(m.Brokers[i].Host, strconv.Itoa(int(m.Brokers[i].Port)))
 	}

@@ -52,6 +52,8 @@ var topicAttributes = map[string]attribute{
 	retention.AttributeMaxLag:         {text: true, stored: storedDuration},
 	retention.AttributeTombstoneTime:  {text: true, stored: storedDuration},
 
+	sending.AttributeMaxTransactionTime: {text: true, stored: storedDuration},
+
 	limitconfig.Messages:   {text: true, stored: storedLimit(limitconfig.Messages)},
 	limitconfig.Bytes:      {text: true, stored: storedLimit(limitconfig.Bytes)},
 	limitconfig.Size:       {text: true, stored: storedLimit(limitconfig.Size)},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/observe/collector"
+	"github.com/metaqio/metaq/internal/storage/view/producertxn"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -34,7 +35,7 @@ func (a *Admin) Bounds(topic string) (list []QueueStats) {
 	defer a.f.Store.Shard.RUnlock()
 	if t := a.f.Store.Queues.Topic([]byte(topic)); t != nil {
 		for _, q := range t.Queues {
-			list = append(list, QueueStats{Queue: q.ID(), Min: q.Min(), Max: q.End()})
+			list = append(list, QueueStats{Queue: q.ID(), Min: q.Min(), Max: q.End(), Aborted: q.Isolation().CountAborted(q.Min(), q.End())})
 		}
 	}
 	return list
@@ -59,7 +60,7 @@ func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) in
 	if at = max(at, w.Low); !ok || at >= w.High {
 		return 0
 	}
-	if e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1)); err != nil {
+	if e, err := a.f.Store.RawEntries(w.Queue, at, make([]queue.Entry, 1)); err != nil {
 		return 0
 	} else if len(e) == 1 && e[0].Size >= recordHead {
 		if head, err := a.f.Store.Shard.Log().ReadRecord(nil, e[0].Position, recordHead); err == nil {
@@ -90,6 +91,7 @@ type Backlog struct {
 	Messages, Given int64               // unconsumed messages, and how many of them were delivered
 	Lost            int64               // messages from Offset on that retention has deleted
 	Client          string              // the client that pulls the queue
+	HeldBy          string              `cbor:",omitempty"` // the transactional ID whose open transaction the group has reached
 }
 
 // usedQueues lists the queues of a topic that are read or written. REQUIRES: the state lock, shared.
@@ -115,7 +117,7 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 			continue
 		}
 		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.CurrentReader(group, topic, q.ID())}
-		next := min(max(b.Offset, b.Min), b.Max)
+		next := min(q.Isolation().SkipAborted(max(b.Offset, b.Min)), b.Max)
 		first, out := a.f.Popping.Oldest(group, topic, q.ID())
 		b.Oldest, b.Given = min(next, first), int64(out)
 		b.Messages, b.Lost = st.Behind(q, b.Offset)
@@ -125,7 +127,11 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 		waiting := a.f.Popping.Waiting(group, topic, q.ID())
 		b.Resume, b.Oldest, b.Messages = min(b.Offset, waiting.Offset), min(b.Oldest, waiting.Offset), b.Messages+int64(waiting.Count)
 		if b.Client != "" {
-			b.Given += int64(max(min(a.f.Pulling.Pulled(group, topic, q.ID()), b.Max)-next, 0))
+			pulled := min(a.f.Pulling.Pulled(group, topic, q.ID()), b.Max)
+			b.Given += int64(max(pulled-next, 0)) - q.Isolation().CountAborted(next, pulled)
+		}
+		if t := st.Transactions.Holder(producertxn.Key{Topic: topic, Queue: q.ID()}); t != nil && next >= q.StableEnd() {
+			b.HeldBy = t.ID
 		}
 		if b.Messages == 0 {
 			b.Oldest = -1

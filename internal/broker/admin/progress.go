@@ -16,6 +16,7 @@ type QueueStats struct {
 	Queue      int32
 	Min, Max   message.QueueOffset
 	LastStored int64 // ms, 0 when empty
+	Aborted    int64 // offsets between Min and Max of aborted transactions; only Bounds counts them
 }
 
 // TopicStats returns the statistics of each queue of a topic. It may read the disk.

@@ -142,7 +142,7 @@ func (k *nearestEntries) add(block []queue.Entry) bool {
 	wanted := true
 	for _, e := range block {
 		switch {
-		case e.Size == 0: // lost, and without a position
+		case e.Size == 0: // aborted, or lost and without a position
 		case len(k.entries) >= k.n && k.compare(e, k.entries[k.n-1]) > 0:
 			wanted = false
 		default:
@@ -281,7 +281,8 @@ func (a *Admin) CountRemaining(ctx context.Context, s *Scan, until int64) (n int
 			}
 			w.High = end
 		}
-		n += int64(max(w.High-a.scanStart(&w, s), 0))
+		from := a.scanStart(&w, s)
+		n += int64(max(w.High-from, 0)) - w.Queue.Isolation().CountAborted(from, w.High)
 	}
 	return n, nil
 }
@@ -302,7 +303,7 @@ func (a *Admin) scanStart(w *store.Window, s *Scan) message.QueueOffset {
 		if s.FromTime > 0 {
 			return a.StoredAt(s.Topic, w.Queue.ID(), at) >= s.FromTime
 		}
-		e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1))
+		e, err := a.f.Store.RawEntries(w.Queue, at, make([]queue.Entry, 1))
 		return err != nil || len(e) == 0 || e[0].Size == 0 || e[0].Position >= s.From
 	}
 	back := message.QueueOffset(1)

@@ -142,7 +142,8 @@ func (a *Admin) applyEdit(name string, old *entry.Topic, exists bool, edit Topic
 	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && before[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", name)
 	}
-	return t, cmp.Or(checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(old, t), sending.CheckConsistency(t))
+	_, err = sending.MaxTransactionTime(t.Attributes)
+	return t, cmp.Or(err, checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(old, t), sending.CheckConsistency(t))
 }
 
 // changeOf returns the change from one row to another, or nil if they are equal. It fails if some node could not read the new row.
@@ -177,7 +178,8 @@ func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topi
 				before = &was
 			}
 		}
-		if a.f.Retention.NeedsFormat(before, &config) || keepsKafkaSettings(config.Attributes) || config.UsesAppendTime() {
+		_, boundsTransactions := config.Attributes[sending.AttributeMaxTransactionTime]
+		if a.f.Retention.NeedsFormat(before, &config) || keepsKafkaSettings(config.Attributes) || config.UsesAppendTime() || boundsTransactions {
 			return a.f.Store.RequireFormat(ctx, entry.FormatRetention)
 		}
 	}
@@ -243,7 +245,7 @@ func (a *Admin) unread(t *entry.Topic) (n int64) {
 		for _, g := range groups {
 			consumed = min(consumed, a.resumeAt(g, t.Name, q.ID(), a.f.Store.Offsets.Of([]byte(g), []byte(t.Name)).At(q.ID())))
 		}
-		n += int64(q.End() - max(consumed, q.Min()))
+		n += q.Count(max(consumed, q.Min()))
 	}
 	return n
 }

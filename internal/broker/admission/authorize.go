@@ -50,6 +50,10 @@ func (a *authorizer) request(action Action, on *Resource) missingRight {
 			return m
 		}
 		return a.topic(need, on.Topic, on.Name)
+	case on.Kind == TransactionalID && a.namesID(need, on.Name):
+		return a.resource(need, TransactionalID, on.Name, nil)
+	case on.Kind == TransactionalID && action == Send && !a.usesAny(pub|sub):
+		return a.resource(need, TransactionalID, on.Name, nil)
 	case action == Send, action == Consume: // asked again with the topic
 		return missingRight{}
 	case action == Lookup && a.usesAny(pub|sub): // the broker's limits
@@ -58,6 +62,11 @@ func (a *authorizer) request(action Action, on *Resource) missingRight {
 		return a.resource(get, Cluster, []byte(a.s.Cluster), nil)
 	}
 	return a.resource(update, Cluster, []byte(a.s.Cluster), nil)
+}
+
+// namesID reports whether a rule decides on a transactional ID. Without one, any producer may use an ID, which then belongs to its user.
+func (a *authorizer) namesID(need verbs, id []byte) bool {
+	return a.p.custom.find(need, TransactionalID, id, a.from) != nil || a.p.defaults.find(need, TransactionalID, id, a.from) != nil
 }
 
 // topic checks the right to a topic, which a group consumes if one is given. A topic that clients use implicitly is covered by the right

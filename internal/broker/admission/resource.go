@@ -7,8 +7,9 @@ type Kind uint8
 const (
 	Cluster Kind = iota // the server as a whole, with its nodes, settings and routes
 	Topic
-	Group    // of consumers
-	Producer // a group of producers
+	Group           // of consumers
+	TransactionalID // of one of Kafka's producers
+	Producer        // a group of producers
 	Shard
 	Client
 	Application

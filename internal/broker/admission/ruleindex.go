@@ -56,7 +56,7 @@ func (r *indexedRule) ifSpecific(least int) *indexedRule {
 
 // ruleIndex finds the most specific rule of one policy, in a time that does not grow with the number of rules.
 type ruleIndex struct {
-	kinds      [Group + 1]kindIndex
+	kinds      [TransactionalID + 1]kindIndex
 	namespaces kindIndex
 	everything *indexedRule // for *
 }

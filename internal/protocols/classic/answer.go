@@ -177,6 +177,9 @@ func appendPulled(dst []byte, to broker.Reply, code int32, r *pulling.Result) []
 		dst = protocol.AppendIntField(dst, "nextBeginOffset", int64(r.Next))
 		dst = protocol.AppendIntField(dst, "suggestWhichBrokerId", 0)
 		dst = protocol.AppendIntField(dst, "topicSysFlag", int64(r.TopicSysFlag))
+		if r.Aborted > 0 {
+			dst = protocol.AppendIntField(dst, protocol.FieldAborted, r.Aborted)
+		}
 		if to.Tag&tagOwnClient != 0 {
 			dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
 		}
@@ -194,6 +197,9 @@ func appendPulled(dst []byte, to broker.Reply, code int32, r *pulling.Result) []
 		dst = appendDecimal(dst, int64(r.Next))
 		dst = append(dst, `","suggestWhichBrokerId":"0","topicSysFlag":"`...)
 		dst = appendDecimal(dst, int64(r.TopicSysFlag))
+		if r.Aborted > 0 {
+			dst = appendDecimal(append(dst, `","`+protocol.FieldAborted+`":"`...), r.Aborted)
+		}
 		dst = append(dst, '"')
 		dst = appendJSONEnd(dst, at, opaque, remark)
 	}

@@ -14,7 +14,7 @@ var (
 	alarmKinds = map[string]kit.Phrase{
 		"dead-letters": "New dead letters", "lag": "High lag", "lag-age": "Messages wait too long", "retry-rate": "Many retries", "no-consumer": "No consumer",
 		"unequal-subscriptions": "Unequal subscriptions", "offset-jump": "Offset jumped", "late-timers": "Delayed messages are late",
-		"retained-space": "Long retention fills the disk", "old-transactions": "Old transactions", "old-branches": "Old XA branches", "refused-sends": "Sends are refused", "no-leader": "No leader", "disk": "Disk fills up", "disk-full": "Disk full",
+		"retained-space": "Long retention fills the disk", "old-transactions": "Old transactions", "old-branches": "Old XA branches", "old-kafka-transactions": "Old Kafka transactions", "refused-sends": "Sends are refused", "no-leader": "No leader", "disk": "Disk fills up", "disk-full": "Disk full",
 		"zone-at-risk": "Zone at risk", "standby-lag": "Standby behind", "standby-retention": "Standby near retention",
 		"slow-sync": "Slow syncs", "damage": "Damaged data", "clock-step": "Clock jumped", "node-down": "Node down", "replica-failed": "Replica failed",
 		"replica-behind": "Replica behind", "certificate": "Certificate ends", "access-denied": "Access is denied",
@@ -216,7 +216,7 @@ func (v *view) evidence(a *alarm.Alarm) ui.Link {
 		return v.Link("Storage", at("storage"))
 	case a.Kind == alarm.LateTimers:
 		return v.Link("Delayed messages", at("delayed"))
-	case a.Kind == alarm.OldTransactions, a.Kind == alarm.OldBranches:
+	case a.Kind == alarm.OldTransactions, a.Kind == alarm.OldBranches, a.Kind == alarm.OldKafkaTransactions:
 		return v.Link("Transactions", at("transactions"))
 	case a.Kind == alarm.ReviewPending, a.Kind == alarm.ApplicationDecided, a.Kind == alarm.DeclarationExceeded:
 		kind, name, _ := strings.Cut(a.Subject, "/")

@@ -194,7 +194,7 @@ func (b *browser) furnishOddities(owner string) {
 
 // newPresser starts a furnished server, with a user who has a role. Without a role, the server has no users.
 func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool) *presser {
-	root := start(t)
+	root := startWithKafka(t)
 	p := &presser{browser: root, hook: root.acceptingHook(), actions: http.NewServeMux(), pressed: pressed}
 	for _, pattern := range console.Actions {
 		p.actions.Handle("/"+pattern, http.NotFoundHandler())

@@ -37,6 +37,7 @@ var undoHints = map[string]kit.Phrase{
 	"application/expire":    "Renew the application.",
 	"application/refuse":    "Nothing was changed.",
 	"transaction/":          "This cannot be undone.",
+	"kafka-transaction/":    "This cannot be undone.",
 	"branch/":               "This cannot be undone.",
 	"timer/":                "Find the message by its ID, and send it again.",
 	"shard/":                "This cannot be undone.",

@@ -22,7 +22,7 @@ var (
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
 		"resend dead letters": "Send again", "dismiss dead letters": "Dismiss", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
 		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
-		"switchover": "Switchover", "forget": "Forget", "read messages": "Read messages",
+		"abort": "Abort", "switchover": "Switchover", "forget": "Forget", "read messages": "Read messages",
 		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
@@ -33,7 +33,8 @@ var (
 	changeKinds = map[string]kit.Phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction", "branch": "XA branch",
-		"shard": "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
+		"kafka-transaction": "Kafka transaction",
+		"shard":             "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
 	}
 )
 

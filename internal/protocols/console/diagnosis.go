@@ -48,7 +48,11 @@ func (v *view) lagCause(g *manage.Group) ui.Block {
 	case len(s.Conflicts) > 0:
 		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group conflict with each other or with a topic."), Text: v.withShownNames(strings.Join(s.Conflicts, "; "))}
 	}
-	if threshold := v.stuckThreshold(g); paused || g.LagMillis < threshold.Milliseconds() || len(stuckQueues(g.Queues, threshold)) > 0 {
+	threshold := v.stuckThreshold(g)
+	if held := v.heldByTransaction(g, threshold.Milliseconds()); held != nil && !paused {
+		return held
+	}
+	if paused || g.LagMillis < threshold.Milliseconds() || len(stuckQueues(g.Queues, threshold)) > 0 {
 		return nil
 	}
 	if g.Kafka {

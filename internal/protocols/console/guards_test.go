@@ -3,6 +3,7 @@ package console_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -17,6 +18,9 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/protocols/console"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/testing/xatest"
 )
 
@@ -61,6 +65,9 @@ func (b *browser) furnishMessaging() {
 		require.NoError(b, xatest.Prepare(b.Context(), b.addr, nil, xid, "branches", markup))
 	}
 	b.act("branches/broker-a/1:bb:/rollback")
+	if b.kafkaAddr != "" {
+		b.openKafkaTransaction(markup, "branches")
+	}
 	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "stuck", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "subject", markup, "reason", markup, "hours", "1")
 	b.api(http.MethodPut, "/environment", `{"name":"test","mode":"trial","rules":[{"check":"rate","max":10}]}`, nil)
@@ -70,6 +77,43 @@ func (b *browser) furnishMessaging() {
 	b.act(b.await("alarms", "New dead letters · failing").links("alarms/dead-letters")[0] + "/take")
 	b.await("groups/stuck", "Skip message")
 	b.await("transactions", "1 connected")
+}
+
+// startWithKafka is start for a server with Kafka's port, which package metaqtest does not open.
+func startWithKafka(t *testing.T) *browser {
+	folder := t.TempDir() // first, so that it outlasts the node
+	node := testcluster.NewNode(t)
+	node.Start(t.Context(), testcluster.Config{
+		Settings: map[string]string{
+			"data": folder, "segment-bytes": "16MiB", "durability": "async", "disk-stop-use": "100", "disk-max-use": "100",
+			"sample-interval": "100ms", "alarm-allow": "127.0.0.1",
+		},
+		Kafka: true, Configure: func(o *server.Options) { o.Log = slog.New(slog.DiscardHandler) },
+	})
+	node.WaitOpen()
+	return (&browser{TB: t, addr: node.Addr(), kafkaAddr: node.KafkaAddr()}).another()
+}
+
+// openKafkaTransaction leaves a transaction open with one record.
+func (b *browser) openKafkaTransaction(id, topic string) {
+	c, err := kafkatest.Dial(b.kafkaAddr)
+	require.NoError(b, err)
+	defer c.Close()
+	p := &kafkatest.Producer{TransactionalID: id}
+	require.NoError(b, p.Init(c))
+	require.NoError(b, p.Send(c, topic, 0, markup))
+}
+
+func TestAGroupNamesTheTransactionThatItWaitsFor(t *testing.T) {
+	b := startWithKafka(t)
+	b.act("topics-new", "name", "orders", "queues", "1")
+	b.consume(b.client(), "billing", "orders", "", func(*client.Delivery) error { return nil })
+	b.openKafkaTransaction("job", "orders")
+	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "billing", "threshold", "0", "for", "0")
+	b.await("transactions", "1 sent")
+	b.act(b.await("groups/billing", "waits for the Kafka transaction of job").links("kafka-transactions/abort")[0])
+	require.NotContains(t, b.get("groups/billing").text(), "waits for the Kafka transaction")
+	require.Contains(t, b.get("changes").text(), "Kafka transaction")
 }
 
 // crawl follows links, checks each page, and returns an address for each route that it has reached.
@@ -107,7 +151,7 @@ func (b *browser) crawl(queue ...string) map[string]string {
 }
 
 func TestEveryRouteIsGuarded(t *testing.T) {
-	root := start(t)
+	root := startWithKafka(t)
 	root.becomeAdministrator()
 	viewer, stranger := root.another(), root.another()
 	viewer.act("sign-in", "name", "support", "password", root.act("people/new", "name", "support", "role", "viewer").code())

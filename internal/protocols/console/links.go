@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -35,10 +36,13 @@ func dotted(kind, stored string) string {
 
 func messageAt(ref manage.Ref) string { return at("messages", ref.Shard, kit.Digits(ref.Position)) }
 
-// sentTo returns the URL at which a message that was just sent can be viewed.
-func sentTo(sent messaging.Sent) string {
+// sentTo returns the URL at which a message that was just sent can be viewed, or else the cause for which it cannot.
+func (v *view) sentTo(sent messaging.Sent) string {
 	if sent.Spooled {
 		return at("nodes")
+	}
+	if _, err := v.Browse.Message(v.ctx, v.caller, sent.Ref); refusal.Is(err, refusal.NoMessage) { // it lies behind an open Kafka transaction
+		return at("transactions")
 	}
 	return messageAt(sent.Ref)
 }

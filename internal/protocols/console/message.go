@@ -185,7 +185,7 @@ func (v *view) resend() (*action, error) {
 	a.effect = v.T("Stores a copy with a new ID in %s. Every group that subscribes to the topic gets it.", names.ShownTopic(m.Topic))
 	a.do = func() error {
 		sent, err := v.Messaging.SendCopy(v.ctx, v.caller, m.Ref)
-		a.then = sentTo(sent)
+		a.then = v.sentTo(sent)
 		return err
 	}
 	return a, err

@@ -199,7 +199,7 @@ func (v *view) send() (*action, error) {
 	}
 	a.do = func() error {
 		sent, err := v.Messaging.Send(v.ctx, v.caller, topic, out)
-		a.then = sentTo(sent)
+		a.then = v.sentTo(sent)
 		return err
 	}
 	return a, nil

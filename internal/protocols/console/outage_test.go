@@ -34,6 +34,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/imports"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -63,7 +64,7 @@ func startWithout(t *testing.T, down string) *browser {
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) },
 		Manage:   m, Browse: messages, DeadLetters: deadletters.New(router, m, messages),
-		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, kafkatxn.New(router, kafkatxn.Options{})),
 		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m, messages),
 		Approval:  approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),

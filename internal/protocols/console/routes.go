@@ -83,6 +83,7 @@ var actions = map[string]func(*view) (*action, error){
 	"delayed/{shard}/{position}/recall":        (*view).recall,
 	"transactions/{shard}/{position}/commit":   (*view).commit,
 	"transactions/{shard}/{position}/rollback": (*view).rollBack,
+	"kafka-transactions/abort":                 (*view).abortKafkaTransaction,
 	"branches/{shard}/{xid}/commit":            (*view).commitBranch,
 	"branches/{shard}/{xid}/rollback":          (*view).rollBackBranch,
 	"branches/{shard}/{xid}/forget":            (*view).forgetBranch,

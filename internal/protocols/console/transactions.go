@@ -18,6 +18,10 @@ func (v *view) transactions() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
+	ofKafka, err := v.kafkaTransactionTable()
+	if err != nil {
+		return nil, err
+	}
 	t := v.Table("Message", "Topic", "Producer group", "Stored at", "Checks", "Actions")
 	t.Empty = v.Empty("No transaction is open. One appears here from its half message until its producer decides.", "metaq txn list", "group")
 	for _, m := range list.Items {
@@ -26,7 +30,7 @@ func (v *view) transactions() (*ui.Page, error) {
 			kit.Buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
 	return v.LivePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),
-		ui.Tiles{v.tile("Open transactions", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, prepared,
+		ui.Tiles{v.tile("Open transactions", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, ofKafka, prepared,
 		kit.Panel(v.Filters(v.Field("Producer group", "group", "")), v.Continued(t, list.Next, 0))), nil
 }
 

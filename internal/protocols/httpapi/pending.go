@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,6 +29,11 @@ func (a *API) pendingRoutes(r routes) {
 	routeNoContent(r, "POST /transactions/{shard}/{position}/resume", "resume-transaction", "Resume the checks of a message in "+message.TopicTransactionStale,
 		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 			return none{}, m.ResumeTransaction(ctx, c, *at)
+		})
+	route(r, "GET /kafka-transactions", "list-kafka-transactions", "List the open transactions of Kafka's producers", direct(m.KafkaTransactions))
+	routeNoContent(r, "POST /kafka-transactions/abort", "abort-kafka-transaction", "Abort the open transaction of a Kafka producer",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body kafkatxn.Ref }) (none, error) {
+			return none{}, m.AbortKafkaTransaction(ctx, c, in.Body)
 		})
 	route(r, "GET /branches", "list-branches", "List XA branches", direct(m.Branches))
 	route(r, "GET /branches/{shard}/{xid}", "get-branch", "Show an XA branch", direct(m.Branch))

@@ -28,6 +28,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/imports"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -76,7 +77,7 @@ func optionsOn(shards leader.Options, maxMessageBytes int) Options {
 	return Options{
 		Router: router, Manage: m, Messaging: messaging.New(g, m, b), Config: Config{MaxMessageBytes: maxMessageBytes},
 		Browse: b, DeadLetters: deadletters.New(router, m, b),
-		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, kafkatxn.New(router, kafkatxn.Options{})),
 		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 	}
 }

@@ -30,7 +30,8 @@ var aclOperations = map[kmsg.ACLResourceType]map[string][]kmsg.ACLOperation{
 		"All": {kmsg.ACLOperationAll}, "Sub": {kmsg.ACLOperationRead}, "Delete": {kmsg.ACLOperationDelete},
 		"Update": {kmsg.ACLOperationAlterConfigs}, "Get": describeOperations,
 	},
-	kmsg.ACLResourceTypeCluster: {"All": {kmsg.ACLOperationAll}, "Update": alterOperations, "Get": describeOperations},
+	kmsg.ACLResourceTypeTransactionalId: {"All": {kmsg.ACLOperationAll}, "Pub": {kmsg.ACLOperationWrite}, "Get": {kmsg.ACLOperationDescribe}},
+	kmsg.ACLResourceTypeCluster:         {"All": {kmsg.ACLOperationAll}, "Update": alterOperations, "Get": describeOperations},
 }
 
 var (
@@ -122,6 +123,8 @@ func aclResources(rule admission.Rule, cluster string) []aclResource {
 		return []aclResource{{kmsg.ACLResourceTypeTopic, names.ShownTopic(name), pattern}}
 	case kind == "Group":
 		return []aclResource{{kmsg.ACLResourceTypeGroup, names.ShownGroup(name), pattern}}
+	case kind == "TransactionalId":
+		return []aclResource{{kmsg.ACLResourceTypeTransactionalId, name, pattern}}
 	case kind == "Cluster" && (name == cluster || prefixed && strings.HasPrefix(cluster, prefix)):
 		return []aclResource{thisCluster}
 	}

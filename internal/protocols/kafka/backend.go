@@ -114,6 +114,9 @@ func (b backend) Update(ctx context.Context, group string, epoch int32, changed 
 
 // Begin implements [coordinator.Backend].
 func (b backend) Begin(ctx context.Context, group string, first *coordinator.Client) {
+	if t := b.opts.Transactions.Coordinator(); t != nil && len(t.Unstable(group)) > 0 { // its commit would undo a reset
+		return
+	}
 	_ = b.gateway.Open(first.Identity, nil).EndResets(ctx, group) // otherwise the first commit has the members read the offsets again
 }
 

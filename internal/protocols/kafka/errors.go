@@ -20,7 +20,7 @@ type dialect struct {
 
 var (
 	ofPartition = dialect{code.TopicAuthorizationFailed, code.InvalidRequest, code.NotLeaderOrFollower, map[refusal.Reason]code.Code{
-		refusal.InvalidQueue: code.UnknownTopicOrPartition, refusal.IllegalOperation: code.PolicyViolation,
+		refusal.InvalidQueue: code.UnknownTopicOrPartition, refusal.IllegalOperation: code.PolicyViolation, refusal.NoTransaction: code.InvalidTxnState,
 	}}
 	ofMetadata = dialect{code.TopicAuthorizationFailed, code.InvalidTopic, code.LeaderNotAvailable, nil}
 	ofTopic    = dialect{code.TopicAuthorizationFailed, code.InvalidConfig, code.RequestTimedOut, map[refusal.Reason]code.Code{
@@ -89,7 +89,7 @@ func (c *call) fail(d dialect, err error) int16 {
 func (c *call) explainAndLog(d dialect, err error) (int16, *string) {
 	result, text := c.explain(d, err)
 	switch code.Code(result) {
-	case code.None, code.UnknownTopicOrPartition, code.OffsetOutOfRange, code.GroupIDNotFound, d.unavailable:
+	case code.None, code.UnknownTopicOrPartition, code.OffsetOutOfRange, code.GroupIDNotFound, code.NotCoordinator, code.ConcurrentTransactions, d.unavailable:
 	default:
 		if text != nil {
 			c.server.log.Warn("a request of a Kafka client is refused", "remote", c.RemoteAddr().String(), "client", shortText(c.clientID), "code", result, "error", *text)

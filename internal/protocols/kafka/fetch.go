@@ -43,6 +43,9 @@ const (
 	headerCompression = "METAQ_COMPRESSION"
 )
 
+// readCommitted is the isolation level that stops at open transactions. No level gets the records of aborted ones.
+const readCommitted = 1
+
 // shardFetch is the part of a fetch that one shard serves.
 type shardFetch struct {
 	shard string
@@ -61,6 +64,7 @@ type fetching struct {
 	*call
 	shards         []*shardFetch
 	size, maxBytes int
+	uncommitted    bool // the client also wants the records of open transactions
 	limited        bool // a rate limit has delayed records
 	full           bool // a partition takes no more, which ends the wait for fetch.min.bytes
 	failed         bool // a partition has an error, which ends the wait too
@@ -76,7 +80,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	}
 	ctx, cancel := c.frame.ContextUntilDisconnect()
 	defer cancel()
-	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes)}
+	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes), uncommitted: in.IsolationLevel != readCommitted}
 	c.batches = fetchedBatches{}
 	f.plan(in, out)
 	until, minBytes := time.Now().Add(min(millis(in.MaxWaitMillis), maxFetchWait)), min(int(in.MinBytes), f.maxBytes)
@@ -159,7 +163,7 @@ func (f *fetching) readPiece(ctx context.Context, s *shardFetch, from, to int) (
 			got.Buffers.Release()
 			moved = moved || read.Offset != before
 			hasSpace := read.MaxBytes >= minPieceBytes || len(f.batches[out]) == 0
-			if moved && failure == nil && !got.Held && read.Offset < got.End && hasSpace {
+			if moved && failure == nil && !got.Held && read.Offset < got.Limit(f.uncommitted) && hasSpace {
 				next = min(next, from+i)
 			}
 		}
@@ -173,7 +177,7 @@ func (f *fetching) readPiece(ctx context.Context, s *shardFetch, from, to int) (
 
 // request returns the next piece to read. While the response is empty, that is enough for its first batch.
 func (f *fetching) request(reads []broker.QueueRead) *broker.FetchRequest {
-	r := &broker.FetchRequest{Reads: reads, MaxBytes: min(f.maxBytes-f.size, pieceBytes), Packed: true}
+	r := &broker.FetchRequest{Reads: reads, MaxBytes: min(f.maxBytes-f.size, pieceBytes), Packed: true, Uncommitted: f.uncommitted}
 	if f.size > 0 {
 		return r
 	}
@@ -220,7 +224,7 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 }
 
 func setBounds(out *kmsg.FetchResponseTopicPartition, got *broker.Fetched) {
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(got.End), int64(got.End), int64(got.Min)
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(got.End), int64(got.StableEnd()), int64(got.Min)
 }
 
 // advance counts the bytes that a partition has got, and moves its read to the next offset.
@@ -307,7 +311,7 @@ func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
 		period.Sleep(ctx, wait)
 		return false
 	case 1:
-		return f.session.AwaitMessages(ctx, f.shards[0].shard, f.shards[0].reads, wait) == nil && ctx.Err() == nil && f.leadsAll()
+		return f.session.AwaitMessages(ctx, f.shards[0].shard, f.shards[0].reads, f.uncommitted, wait) == nil && ctx.Err() == nil && f.leadsAll()
 	}
 	anyShard, stop := context.WithCancel(ctx)
 	defer stop()
@@ -315,7 +319,7 @@ func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
 	for _, s := range f.shards {
 		waits.Go(func() {
 			defer stop()
-			_ = f.session.AwaitMessages(anyShard, s.shard, s.reads, wait) // the next read finds the error
+			_ = f.session.AwaitMessages(anyShard, s.shard, s.reads, f.uncommitted, wait) // the next read finds the error
 		})
 	}
 	waits.Wait()

@@ -20,7 +20,7 @@ func totalBytes(batches [][]byte) (n int) {
 const minSeparateBytes = 2 << 10
 
 // appendResponse appends a response to head, and returns the parts to write, of which every second one is a batch. The response has
-// neither aborted transactions nor tagged fields. REQUIRES: the version is at least 4.
+// no tagged fields. It lists no aborted transactions, because it has none of their records. REQUIRES: the version is at least 4.
 func (f fetchedBatches) appendResponse(head []byte, r *kmsg.FetchResponse) (parts [][]byte) {
 	w := responseWriter{head, r.IsFlexible()}
 	w.out = appendInt32(w.out, r.ThrottleMillis)

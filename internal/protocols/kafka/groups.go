@@ -45,10 +45,10 @@ func (c *call) findCoordinator(in *kmsg.FindCoordinatorRequest, out *kmsg.FindCo
 
 func (c *call) checkCoordinator(kind int8, key string) error {
 	switch {
-	case kind == transactionKey && !c.isJava(): // the others would ask again after any other code
-		return refuse(code.TransactionalIDAuthorizationFailed, noTransactions)
-	case kind == transactionKey: // Java shows the text only with an unexpected code
-		return refuse(code.UnsupportedVersion, noTransactions)
+	case kind == transactionKey && c.server.catalog.Permits(c.caller, admission.View, admission.TransactionalID.Named(key)):
+		return nil
+	case kind == transactionKey:
+		return transactionError(c.server.catalog.Admit(c.caller, admission.Send, admission.TransactionalID.Named(key)), false)
 	case kind != groupKey:
 		return errShareGroups
 	}

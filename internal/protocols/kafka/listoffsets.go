@@ -49,7 +49,7 @@ func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsRes
 			part, err := extend(&answer.Partitions), errRepeatedPartition
 			part.Partition = p.Partition
 			if times == 1 {
-				err = c.findOffset(ctx, found, in.Version, p.Timestamp, part)
+				err = c.findOffset(ctx, found, in, p.Timestamp, part)
 			}
 			part.ErrorCode = c.fail(ofPartition, err)
 		}
@@ -58,7 +58,8 @@ func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsRes
 
 var errRepeatedPartition = refuse(code.InvalidRequest, "the request names the partition more than once")
 
-func (c *call) findOffset(ctx context.Context, t *topic, version int16, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
+func (c *call) findOffset(ctx context.Context, t *topic, in *kmsg.ListOffsetsRequest, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
+	version, committed := in.Version, in.IsolationLevel == readCommitted
 	special, isSpecial := specialTimes[ms]
 	if ms < earliest && (!isSpecial || version < special.since) {
 		return refuse(code.UnsupportedVersion, "version %d of ListOffsets does not have the special timestamp %d", version, ms)
@@ -72,9 +73,15 @@ func (c *call) findOffset(ctx context.Context, t *topic, version int16, ms int64
 	case isSpecial:
 		found, err = c.session.FindSpecial(ctx, at.shard, at.Topic, at.Queue, special.offset)
 	case ms < 0:
-		found.Offset, err = c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest})
+		found.Offset, err = c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest, Stable: committed})
 	default:
 		found, err = c.session.FindTime(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
+	}
+	if err == nil && committed && found.Time >= 0 && found.Offset >= 0 { // a search finds nothing behind the stable end
+		stable, failed := c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: true, Stable: true})
+		if failed != nil || found.Offset >= stable {
+			return failed
+		}
 	}
 	if err == nil && found.Offset >= 0 {
 		out.Offset, out.Timestamp = int64(found.Offset), found.Time

@@ -168,10 +168,9 @@ func TestBadInputGetsItsCodeOrEndsOnlyItsConnection(t *testing.T) {
 	c := r.dial().create("t", 1)
 	damaged := kafkatest.Values("v").Bytes()
 	damaged[len(damaged)-2]++
-	transactional := kafkatest.Produce("t", 0, kafkatest.Values("v").Bytes())
-	transactional.TransactionID = new("tx")
+	transactional := (&kafkatest.Producer{TransactionalID: "unknown", ID: 7}).ProduceRequest("t", 0, kafkatest.Values("v"))
 	for request, want := range map[*kmsg.ProduceRequest]code.Code{
-		kafkatest.Produce("t", 0, damaged): code.CorruptMessage, transactional: code.UnsupportedVersion,
+		kafkatest.Produce("t", 0, damaged): code.CorruptMessage, transactional: code.InvalidProducerIDMapping,
 		kafkatest.Produce("t", 0, kafkatest.Values(strings.Repeat("x", 70_000)).Bytes()): code.MessageTooLarge,
 		kafkatest.Produce("t", 1, damaged):                                               code.UnknownTopicOrPartition, kafkatest.Produce("%DLQ%g", 0, damaged): code.InvalidTopic,
 	} {

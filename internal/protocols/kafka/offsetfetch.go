@@ -11,7 +11,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 )
 
 type (
@@ -44,7 +46,7 @@ func (c *call) offsetFetch(in *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchRes
 		return
 	}
 	for i := range in.Groups {
-		topics, err := c.fetchOffsets(&in.Groups[i])
+		topics, err := c.fetchOffsets(&in.Groups[i], in.RequireStable)
 		answer := extend(&out.Groups)
 		answer.Group, answer.Topics, answer.ErrorCode = in.Groups[i].Group, topics, c.fail(ofCommit, err)
 	}
@@ -60,7 +62,7 @@ func (c *call) offsetFetchOfOneGroup(in *kmsg.OffsetFetchRequest, out *kmsg.Offs
 	for i, t := range in.Topics {
 		group.Topics[i].Topic, group.Topics[i].Partitions = t.Topic, t.Partitions
 	}
-	topics, err := c.fetchOffsets(&group)
+	topics, err := c.fetchOffsets(&group, in.RequireStable)
 	out.ErrorCode = c.fail(ofCommit, err)
 	if err != nil && in.Version < 2 { // the response has no code of its own
 		for _, t := range in.Topics {
@@ -81,17 +83,20 @@ func (c *call) offsetFetchOfOneGroup(in *kmsg.OffsetFetchRequest, out *kmsg.Offs
 }
 
 // fetchOffsets returns the commits of one group, in all versions.
-func (c *call) fetchOffsets(in *kmsg.OffsetFetchRequestGroup) (topics []fetchedOffsets, _ error) {
+func (c *call) fetchOffsets(in *kmsg.OffsetFetchRequestGroup, requireStable bool) (topics []fetchedOffsets, _ error) {
 	groups, name, err := c.coordinated(in.Group, admission.ReadProgress)
 	if err == nil && (in.MemberID != nil || in.MemberEpoch >= 0) {
 		err = groups.CheckFetch(coordinator.Ref{Group: name, MemberID: orEmpty(in.MemberID), Generation: in.MemberEpoch})
 	}
-	err = cmp.Or(err, c.ctx.Err())
+	var unstable map[kafkatxn.Partition]int
+	if err = cmp.Or(err, c.ctx.Err()); err == nil {
+		unstable, err = c.unstableOffsets(name, requireStable)
+	}
 	switch {
 	case err == nil && in.Topics == nil:
-		topics, err = c.allOffsets(name)
+		topics, err = c.allOffsets(name, unstable)
 	case err == nil:
-		topics, err = c.namedOffsets(name, in.Topics)
+		topics, err = c.namedOffsets(name, in.Topics, unstable)
 	}
 	if err == nil {
 		err = c.reserveOffsets(topics)
@@ -126,7 +131,21 @@ func addOffset(t *fetchedOffsets, partition int32, o *pulling.QueueOffset) *fetc
 	return p
 }
 
-func (c *call) allOffsets(group string) (answers []fetchedOffsets, _ error) {
+// addStableOffset is addOffset, but has the client ask again if a transaction may be about to replace the offset.
+func addStableOffset(t *fetchedOffsets, partition int32, o *pulling.QueueOffset, unstable bool) *fetchedOffset {
+	if !unstable {
+		return addOffset(t, partition, o)
+	}
+	p := addOffset(t, partition, nil)
+	p.ErrorCode = int16(code.UnstableOffsetCommit)
+	return p
+}
+
+func isUnstable(unstable map[kafkatxn.Partition]int, topic string, q partitions.Queue) bool {
+	return unstable[kafkatxn.Partition{Topic: topic, Shard: q.Shard, Queue: q.ID}] > 0
+}
+
+func (c *call) allOffsets(group string, unstable map[kafkatxn.Partition]int) (answers []fetchedOffsets, _ error) {
 	all, err := c.committedIn(group, c.server.gateway.Shards())
 	if err != nil {
 		return nil, err
@@ -143,7 +162,7 @@ func (c *call) allOffsets(group string) (answers []fetchedOffsets, _ error) {
 		answer := fetchedOffsets{Topic: kafka}
 		for partition, q := range found.table.All() {
 			if o := all[name][q]; o != nil {
-				addOffset(&answer, partition, o)
+				addStableOffset(&answer, partition, o, isUnstable(unstable, name, q))
 			}
 		}
 		if len(answer.Partitions) > 0 {
@@ -153,7 +172,7 @@ func (c *call) allOffsets(group string) (answers []fetchedOffsets, _ error) {
 	return answers, nil
 }
 
-func (c *call) namedOffsets(group string, topics []kmsg.OffsetFetchRequestGroupTopic) (answers []fetchedOffsets, _ error) {
+func (c *call) namedOffsets(group string, topics []kmsg.OffsetFetchRequestGroupTopic, unstable map[kafkatxn.Partition]int) (answers []fetchedOffsets, _ error) {
 	found, shards := make([]*topic, len(topics)), map[string]bool{}
 	for i, t := range topics {
 		if found[i] = c.findTopic(t.Topic, admission.ReadProgress); found[i].err == nil { // the shards leave out what this refuses
@@ -180,7 +199,8 @@ func (c *call) namedOffsets(group string, topics []kmsg.OffsetFetchRequestGroupT
 		}
 		for _, p := range t.Partitions {
 			q, _ := found[i].table.Queue(p)
-			addOffset(answer, p, all[found[i].Name][q]).ErrorCode = denied
+			added := addStableOffset(answer, p, all[found[i].Name][q], isUnstable(unstable, found[i].Name, q))
+			added.ErrorCode = cmp.Or(denied, added.ErrorCode)
 		}
 	}
 	return answers, nil

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -91,20 +92,10 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 	done := c.server.useGroup(c.ctx, name)
 	defer done()
 	err = groups.Commit(c.ctx, ref, func(ctx context.Context, byMember bool) {
-		resets, _ := leader.Each(slices.Collect(maps.Keys(plan.shards)), func(shard string) (bool, error) {
-			s := plan.shards[shard]
-			return c.commitAt(ctx, shard, &pulling.SetRequest{Group: name, Offsets: s.offsets, ByMember: byMember}, s.codes), nil
-		})
-		wasReset = slices.Contains(resets, true)
+		wasReset = c.commitAll(ctx, &plan, pulling.SetRequest{Group: name, ByMember: byMember})
 	})
 	if wasReset {
 		groups.Evict(name, in.MemberID)
-	}
-	for result, stored := range plan.replaced {
-		*result = *stored
-	}
-	if err == nil {
-		return
 	}
 	if _, exists := c.server.catalog.Group(name); !exists && errors.Is(err, code.UnknownMemberID) {
 		err = code.IllegalGeneration
@@ -112,10 +103,27 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 			err = code.GroupIDNotFound
 		}
 	}
-	refused := c.fail(ofCommit, err)
-	for _, result := range plan.located {
-		*result = refused
+	plan.finish(c.fail(ofCommit, err))
+}
+
+// finish completes the response. refused is the code for all partitions, if it is not 0.
+func (p *commitPlan) finish(refused int16) {
+	for result, stored := range p.replaced {
+		*result = *stored
 	}
+	for _, result := range p.located {
+		*result = cmp.Or(refused, *result)
+	}
+}
+
+// commitAll is commitAt for all shards of a plan.
+func (c *call) commitAll(ctx context.Context, plan *commitPlan, r pulling.SetRequest) (wasReset bool) {
+	resets, _ := leader.Each(slices.Collect(maps.Keys(plan.shards)), func(shard string) (bool, error) {
+		own := r
+		own.Offsets = plan.shards[shard].offsets
+		return c.commitAt(ctx, shard, &own, plan.shards[shard].codes), nil
+	})
+	return slices.Contains(resets, true)
 }
 
 // planCommit makes the response, and groups the partitions by shard unless the whole request is refused.

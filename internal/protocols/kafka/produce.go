@@ -30,21 +30,6 @@ const (
 	firstProduceVersion = 3
 )
 
-const noTransactions = "MetaQ does not have Kafka's transactions: unset transactional.id, and choose at-least-once in Kafka Streams and Flink. " +
-	"The idempotent producer works"
-
-func (c *call) initProducerID(in *kmsg.InitProducerIDRequest, out *kmsg.InitProducerIDResponse) {
-	out.ProducerID, out.ProducerEpoch = -1, -1
-	err := c.server.catalog.Admit(c.caller, admission.Connect, admission.Client.Any())
-	if in.TransactionalID != nil {
-		err = refuse(code.UnsupportedVersion, noTransactions)
-	}
-	out.ErrorCode = c.fail(ofCluster, err)
-	if err == nil {
-		out.ProducerID, out.ProducerEpoch = broker.NewProducerID(), 0
-	}
-}
-
 func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 	if in.Version < firstProduceVersion {
 		c.fail(ofPartition, code.UnsupportedVersion)
@@ -75,12 +60,14 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 			parts = append(parts, part{found, key, &t.Partitions[i], &answer.Partitions[i]})
 		}
 	}
-	until := time.Now().Add(min(time.Duration(in.TimeoutMillis)*time.Millisecond, maxProduceWait))
-	unpacked := newUnpacking(len(c.frame.Bytes))
+	shared := &producing{
+		unpacking: newUnpacking(len(c.frame.Bytes)), joining: joining{id: in.TransactionID, version: in.Version},
+		until: time.Now().Add(min(time.Duration(in.TimeoutMillis)*time.Millisecond, maxProduceWait)),
+	}
 	panics.Parallel(len(parts), maxParallel, func(i int) {
 		p := parts[i]
 		p.out.Default()
-		stored, err := c.store(p.topic, p.key, p.in, unpacked, until)
+		stored, err := c.store(p.topic, p.key, p.in, shared)
 		p.out.Partition, p.out.BaseOffset = p.in.Partition, -1
 		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
 		if err == nil {
@@ -108,19 +95,21 @@ func (c *call) throttleMillis() int32 {
 }
 
 func checkProduce(in *kmsg.ProduceRequest) error {
-	switch {
-	case in.Acks < -1 || in.Acks > 1:
+	if in.Acks < -1 || in.Acks > 1 {
 		return refuse(code.InvalidRequiredAcks, "acks is %d: it is 0, 1 or all", in.Acks)
-	case in.TransactionID != nil:
-		return refuse(code.UnsupportedVersion, noTransactions)
 	}
 	return nil
 }
 
+// producing is what the partitions of a Produce request share.
+type producing struct {
+	unpacking *unpacking
+	joining   joining
+	until     time.Time
+}
+
 // store stores the batch of a partition.
-func (c *call) store(
-	t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPartition, u *unpacking, until time.Time,
-) (stored broker.Appended, err error) {
+func (c *call) store(t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPartition, p *producing) (stored broker.Appended, err error) {
 	numbering := batch.NumberingOf(in.Records)
 	sequence := c.sequenceOf(key, numbering)
 	defer func() { c.recordOutcome(key, numbering, err) }()
@@ -129,7 +118,7 @@ func (c *call) store(
 		return stored, err
 	}
 	decoder := batch.Decoder{MaxBytes: c.server.catalog.Config().MaxMessageBytes, FIFO: new(t.Any()).FIFO()}
-	decoded, release, err := u.decode(c.ctx, decoder, in.Records)
+	decoded, release, err := p.unpacking.decode(c.ctx, decoder, in.Records)
 	defer release()
 	if err != nil {
 		return stored, c.refuseBatch(err)
@@ -137,10 +126,14 @@ func (c *call) store(
 	if err := c.checkRecords(t, in.Records, decoded); err != nil {
 		return stored, err
 	}
+	transaction, err := c.transactionOf(c.ctx, &p.joining, at.shard, numbering)
+	if err != nil {
+		return stored, err
+	}
 	stored, err = c.append(c.ctx, at.shard, &broker.AppendRequest{
 		QueueRef: at.QueueRef, Members: decoded.Members, BornTimes: decoded.BornTimes, Sequence: sequence, LargeProperties: decoded.LargeProperties,
-		SentBytes: len(in.Records),
-	}, until)
+		SentBytes: len(in.Records), Transaction: transaction,
+	}, p.until)
 	if err == nil { // an abandoned call may still read the members
 		decoded.Buffers.Release()
 	}
@@ -149,7 +142,7 @@ func (c *call) store(
 
 var codesOfBatches = map[error]code.Code{
 	batch.ErrCorrupt: code.CorruptMessage, batch.ErrInvalid: code.InvalidRecord, batch.ErrTooLarge: code.MessageTooLarge,
-	batch.ErrFormat: code.InvalidRecord, batch.ErrCompression: code.UnsupportedCompressionType, batch.ErrTransaction: code.InvalidRecord,
+	batch.ErrFormat: code.InvalidRecord, batch.ErrCompression: code.UnsupportedCompressionType,
 }
 
 // refuseBatch gives an error of the decoder its code, and has metrics and alarms count it.

@@ -60,7 +60,7 @@ func (f *fetching) prefetch() {
 	memory := f.server.gateway.Memory().Begin(ctx, f.caller.Identity.Addr.Addr(), nil)
 	next := &call{connection: f.connection, ctx: memory, memory: memory, caller: f.caller, session: f.session, clientID: f.clientID}
 	next.batches = fetchedBatches{}
-	p := &prefetch{fetching: &fetching{call: next, maxBytes: f.maxBytes}, partitions: map[broker.QueueRef]prefetchedPartition{}, cancel: cancel}
+	p := &prefetch{fetching: &fetching{call: next, maxBytes: f.maxBytes, uncommitted: f.uncommitted}, partitions: map[broker.QueueRef]prefetchedPartition{}, cancel: cancel}
 	for _, s := range f.remaining() {
 		p.readShard(memory, s)
 	}
@@ -68,7 +68,9 @@ func (f *fetching) prefetch() {
 	f.backlog.pending = p
 }
 
-func (s *shardFetch) hasMoreAt(i int) bool { return int64(s.reads[i].Offset) < s.outs[i].HighWatermark }
+func (s *shardFetch) hasMoreAt(i int) bool {
+	return int64(s.reads[i].Offset) < s.outs[i].LastStableOffset
+}
 
 func (s *shardFetch) hasMore() bool {
 	for i := range s.reads {
@@ -139,7 +141,7 @@ func (f *fetching) usePrefetched(ctx context.Context) {
 }
 
 func (f *fetching) usePrefetchedOf(ctx context.Context, s *shardFetch, p *prefetch) {
-	if p.maxBytes > f.maxBytes {
+	if p.maxBytes > f.maxBytes || p.uncommitted != f.uncommitted {
 		return
 	}
 	// A fetch of no bytes checks the caller's rights and the bounds of the queues, which may have changed.

@@ -41,6 +41,14 @@ var apis = map[kmsg.Key]api{
 	kmsg.Fetch:          served(4, 18, (*call).fetch),
 	kmsg.ListOffsets:    served(1, 11, (*call).listOffsets),
 
+	kmsg.AddPartitionsToTxn:   served(0, 3, (*call).addPartitionsToTxn), // the later versions are for brokers
+	kmsg.AddOffsetsToTxn:      served(0, 4, (*call).addOffsetsToTxn),
+	kmsg.TxnOffsetCommit:      served(0, 5, (*call).txnOffsetCommit),
+	kmsg.EndTxn:               served(0, 5, (*call).endTxn),
+	kmsg.ListTransactions:     served(0, 2, (*call).listTransactions),
+	kmsg.DescribeTransactions: served(0, 0, (*call).describeTransactions),
+	kmsg.DescribeProducers:    served(0, 0, (*call).describeProducers),
+
 	kmsg.Metadata:        served(0, 13, (*call).metadata),
 	kmsg.DescribeCluster: served(0, 2, (*call).describeCluster),
 
@@ -79,7 +87,6 @@ var apis = map[kmsg.Key]api{
 	kmsg.AlterPartitionAssignments:    served(0, 1, (*call).alterReassignments),
 	kmsg.ElectLeaders:                 served(0, 2, (*call).electLeaders),
 	kmsg.ListConfigResources:          served(0, 1, (*call).listConfigResources),
-	kmsg.ListTransactions:             served(0, 2, (*call).listTransactions),
 	kmsg.DescribeACLs:                 served(0, 3, (*call).describeACLs),
 	kmsg.CreateACLs:                   {0, 3, (*call).changeACLs},
 	kmsg.DeleteACLs:                   {0, 3, (*call).changeACLs},
@@ -90,8 +97,7 @@ var apis = map[kmsg.Key]api{
 	kmsg.AlterUserSCRAMCredentials: refused(0, errChangeKeys),
 	kmsg.AlterClientQuotas:         refused(1, errChangeQuotas),
 	kmsg.AlterReplicaLogDirs:       refused(2, errMoveFolder),
-	kmsg.DescribeProducers:         refused(0, errProducers),
-	kmsg.DescribeTransactions:      refused(0, errUnknownTransaction),
+	kmsg.WriteTxnMarkers:           refused(2, errMarkers),
 	kmsg.CreateDelegationToken:     refused(3, errDelegationTokens),
 	kmsg.RenewDelegationToken:      refused(2, errDelegationTokens),
 	kmsg.ExpireDelegationToken:     refused(2, errDelegationTokens),
@@ -257,4 +263,7 @@ func (c *call) apiVersions(in *kmsg.ApiVersionsRequest, out *kmsg.ApiVersionsRes
 		c.software = shortText(in.ClientSoftwareName + " " + in.ClientSoftwareVersion)
 	}
 	out.ApiKeys = versions()
+	out.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: transactionFeature, MinVersion: transactionLevel, MaxVersion: transactionLevel}}
+	out.FinalizedFeaturesEpoch = 0
+	out.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: transactionFeature, MinVersionLevel: transactionLevel, MaxVersionLevel: transactionLevel}}
 }

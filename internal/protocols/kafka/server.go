@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -20,9 +21,10 @@ import (
 type Options struct {
 	Listener *frontend.Listener
 	// Records are those of the control shard, in which the coordinator stores the members of groups.
-	Records *records.Store
-	Manage  *manage.Service
-	Access  *access.Service
+	Records      *records.Store
+	Manage       *manage.Service
+	Access       *access.Service
+	Transactions *kafkatxn.Service
 	// Folder is the node's data folder, and Borrow returns the node's replica of a shard, or nil.
 	Folder string
 	Borrow func(shard string) (b *broker.Broker, release func())

@@ -255,7 +255,9 @@ func TestTheLogHasTheCauseOfARefusedSignInOrAClosedConnection(t *testing.T) {
 		},
 		"it has more than 100000 elements": func(c conn) {
 			require.NoError(c.t, c.SignIn("root", rootSecret))
-			c.sendAsIs(&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Partitions: make([]int32, 100_001)}}})
+			c.sendAsIs(&kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+				{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Partitions: make([]int32, 100_001)}}},
+			}})
 			c.requireClosed()
 		},
 		"CreateDelegationToken: MetaQ has no delegation tokens": func(c conn) { c.doAsIs(&kmsg.CreateDelegationTokenRequest{}) },

@@ -75,13 +75,13 @@ func TestEachRequestOfKafkaIsAnsweredInEachVersion(t *testing.T) {
 	}
 	alwaysRefused := map[kmsg.Key]code.Code{
 		kmsg.CreateACLs: code.SecurityDisabled, kmsg.DeleteACLs: code.SecurityDisabled, kmsg.DescribeACLs: code.SecurityDisabled,
-		kmsg.DescribeTransactions: code.TransactionalIDNotFound,
+		kmsg.WriteTxnMarkers: code.UnsupportedVersion,
 	}
 	for key := kmsg.CreateDelegationToken; key <= kmsg.DescribeDelegationToken; key++ {
 		alwaysRefused[key] = code.DelegationTokenAuthDisabled
 	}
 	for _, key := range []kmsg.Key{
-		kmsg.AlterUserSCRAMCredentials, kmsg.AlterClientQuotas, kmsg.AlterReplicaLogDirs, kmsg.DescribeProducers, kmsg.UpdateFeatures,
+		kmsg.AlterUserSCRAMCredentials, kmsg.AlterClientQuotas, kmsg.AlterReplicaLogDirs, kmsg.UpdateFeatures,
 		kmsg.DescribeQuorum, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter, kmsg.UnregisterBroker, kmsg.UnregisterController,
 	} {
 		alwaysRefused[key] = code.UnsupportedVersion

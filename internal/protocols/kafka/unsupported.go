@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
@@ -20,16 +18,14 @@ var (
 	errUnclean      = unsupported("MetaQ elects no leader that may lack messages by itself: see `metaq cluster recover`")
 	errQuorum       = unsupported("MetaQ has a quorum for each shard and no KRaft controllers: " +
 		"use `metaq cluster status`, `metaq cluster add` and `metaq cluster remove`")
-	errFeatures     = unsupported("MetaQ has no feature levels: a cluster can use a feature once all its nodes are upgraded")
-	errProducers    = unsupported("MetaQ does not list the producers of a partition: the console shows the senders of a topic")
+	errFeatures     = unsupported("MetaQ's feature levels cannot be changed: a cluster can use a feature once all its nodes are upgraded")
+	errMarkers      = unsupported("MetaQ aborts only whole transactions: use `metaq txn kafka abort`, or forceTerminateTransaction")
 	errLeaderEpochs = unsupported("MetaQ reports no leader epochs: use ListOffsets for the end of a partition")
 	errTelemetry    = unsupported("MetaQ does not collect the metrics of clients: set enable.metrics.push=false")
 	errTopicPages   = unsupported("MetaQ describes topics only by the request Metadata")
 	errStreamsGroup = unsupported("MetaQ does not have the group protocol of Kafka Streams: set group.protocol=classic")
-	errTransactions = unsupported(noTransactions)
 
-	errUnknownTransaction = refuse(code.TransactionalIDNotFound, noTransactions)
-	errDelegationTokens   = refuse(code.DelegationTokenAuthDisabled, "MetaQ has no delegation tokens: use `metaq access key create`")
+	errDelegationTokens = refuse(code.DelegationTokenAuthDisabled, "MetaQ has no delegation tokens: use `metaq access key create`")
 )
 
 func unsupported(text string) error { return refuse(code.UnsupportedVersion, "%s", text) }
@@ -41,12 +37,6 @@ var unlisted = map[kmsg.Key]error{
 	kmsg.DescribeTopicPartitions:   errTopicPages,
 	kmsg.GetTelemetrySubscriptions: errTelemetry,
 	kmsg.PushTelemetry:             errTelemetry,
-
-	kmsg.AddPartitionsToTxn: errTransactions,
-	kmsg.AddOffsetsToTxn:    errTransactions,
-	kmsg.EndTxn:             errTransactions,
-	kmsg.WriteTxnMarkers:    errTransactions,
-	kmsg.TxnOffsetCommit:    errTransactions,
 
 	kmsg.ShareGroupDescribe:         errShareGroups,
 	kmsg.ShareFetch:                 errShareGroups,
@@ -63,13 +53,4 @@ var unlisted = map[kmsg.Key]error{
 	kmsg.StreamsGroupHeartbeat:                 errStreamsGroup,
 	kmsg.StreamsGroupDescribe:                  errStreamsGroup,
 	kmsg.StreamsGroupTopologyDescriptionUpdate: errStreamsGroup,
-}
-
-var transactionStates = []string{
-	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
-}
-
-// listTransactions lists none, because none can begin.
-func (c *call) listTransactions(in *kmsg.ListTransactionsRequest, out *kmsg.ListTransactionsResponse) {
-	out.UnknownStateFilters = slices.DeleteFunc(in.StateFilters, func(s string) bool { return slices.Contains(transactionStates, s) })
 }

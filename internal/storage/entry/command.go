@@ -58,7 +58,9 @@ const (
 	KindPrepareBranch Kind = 110
 	KindEndBranch     Kind = 111
 
-	KindProducerBatch Kind = 120
+	KindProducerBatch          Kind = 120
+	KindTransactionBatch       Kind = 121
+	KindEndProducerTransaction Kind = 122
 
 	KindPlanObject    Kind = 130
 	KindAddObject     Kind = 131

@@ -63,6 +63,8 @@ func samples() []Command {
 		&AddObject{}, &AddObject{1, []QueueAt{{1, 2}}, Object{"a/b", 1, 2, 3, 4, 5, 6, 7, []QueueAt{{1, 9}}}}, &DisownObjects{},
 		&RetainTopic{}, &RetainTopic{"T", true, 1 << 40, true}, &Compact{Marks: true, Tombstones: 7},
 		&ProducerBatch{}, &ProducerBatch{Topic: "T", TopicID: 1 << 63, Queue: 7, Producer: 1<<63 - 1, Epoch: 2, First: 1<<31 - 1, Count: 3, Offset: -1},
+		&TransactionBatch{}, &TransactionBatch{ProducerTransaction{1<<63 - 1, 1 << 51, 2, "job-1", "u", 60_000}, "T", 7, 3, 1 << 40},
+		&EndProducerTransaction{}, &EndProducerTransaction{1<<63 - 1, 1 << 51, true},
 		&OwnQueues{}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{0, 7, 65535, -1}, Client: "10.0.0.1@4711"}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{3}},
 		&PrepareBranch{}, &PrepareBranch{XID: "1:ab:", Digest: 1<<64 - 1, Owner: "u", Messages: [][]byte{{1}, {}}, Leases: []Lease{{}, {"G", "T", 3, 1 << 40, 1 << 41}}},
 		&EndBranch{}, &EndBranch{XID: "1:ab:", Digest: 7, Decision: Rollback, Heuristic: true, Actor: "a"},

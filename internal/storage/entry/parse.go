@@ -58,7 +58,9 @@ var kinds = map[Kind]struct {
 	KindPrepareBranch: {"prepare XA branch", func() Command { return new(PrepareBranch) }},
 	KindEndBranch:     {"end XA branch", func() Command { return new(EndBranch) }},
 
-	KindProducerBatch: {"note producer's batch", func() Command { return new(ProducerBatch) }},
+	KindProducerBatch:          {"note producer's batch", func() Command { return new(ProducerBatch) }},
+	KindTransactionBatch:       {"add batch to producer's transaction", func() Command { return new(TransactionBatch) }},
+	KindEndProducerTransaction: {"end producer's transaction", func() Command { return new(EndProducerTransaction) }},
 
 	KindPlanObject:    {"plan archive object", func() Command { return new(PlanObject) }},
 	KindAddObject:     {"add archive object", func() Command { return new(AddObject) }},
@@ -76,7 +78,7 @@ var formats = map[Kind]int{
 	KindSkipOffsets: FormatImport, KindBackdate: FormatImport,
 	KindPrepareBranch: FormatBranches, KindEndBranch: FormatBranches, KindProducerBatch: FormatProducers,
 	KindPlanObject: FormatArchive, KindAddObject: FormatArchive, KindExpireObjects: FormatArchive, KindForgetObjects: FormatArchive, KindDisownObjects: FormatArchive,
-	KindRetainTopic: FormatRetention,
+	KindRetainTopic: FormatRetention, KindTransactionBatch: FormatProducerTransactions, KindEndProducerTransaction: FormatProducerTransactions,
 }
 
 // Format returns the format version that a data folder must declare before its log contains this kind of command. Older programs would

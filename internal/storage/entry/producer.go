@@ -1,9 +1,6 @@
 package entry
 
 import (
-	"encoding/binary"
-	"fmt"
-
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/metaqio/metaq/message"
@@ -39,14 +36,13 @@ func (c *ProducerBatch) AppendBody(dst []byte) []byte {
 	for i, v := range [...]int64{int64(c.TopicID), int64(c.Queue), c.Producer, int64(c.Epoch), int64(c.First), int64(c.Count)} {
 		dst = appendInt(dst, protowire.Number(2+i), v)
 	}
-	dst = protowire.AppendVarint(protowire.AppendTag(dst, 8, protowire.BytesType), OffsetBytes)
-	return binary.BigEndian.AppendUint64(dst, uint64(c.Offset))
+	return appendOffsetSlot(dst, 8, c.Offset)
 }
 
 // ParseBody implements Command.
 func (c *ProducerBatch) ParseBody(b []byte) error {
 	*c = ProducerBatch{}
-	return parse(b, func(n protowire.Number, f field) error {
+	return parse(b, func(n protowire.Number, f field) (err error) {
 		switch n {
 		case 1:
 			c.Topic = f.str()
@@ -63,11 +59,8 @@ func (c *ProducerBatch) ParseBody(b []byte) error {
 		case 7:
 			c.Count = f.int32()
 		case 8:
-			if len(f.bytes) != OffsetBytes {
-				return fmt.Errorf("%w: an offset of %d bytes", ErrMalformed, len(f.bytes))
-			}
-			c.Offset = message.QueueOffset(binary.BigEndian.Uint64(f.bytes))
+			c.Offset, err = f.offsetSlot()
 		}
-		return nil
+		return err
 	})
 }

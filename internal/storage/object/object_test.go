@@ -51,7 +51,7 @@ func TestEveryMessageIsFoundByOffsetAndByPosition(t *testing.T) {
 		block := &table.Blocks[table.ByOffset(queue, offset)]
 		list, err := block.Expand(&codec, content[block.At:])
 		require.NoError(t, err)
-		require.Equal(t, Message{pos, offset, message.TagHash([]byte("paid")), records[i]}, list.At(pos)[0])
+		require.Equal(t, Message{pos, offset, message.TagHash([]byte("paid")), false, records[i]}, list.At(pos)[0])
 		require.Equal(t, list.At(pos), list.From(offset))
 		require.Empty(t, list.At(pos+1))
 	}

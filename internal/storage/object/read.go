@@ -15,7 +15,13 @@ type Message struct {
 	Position message.Position
 	Offset   message.QueueOffset
 	Tag      int32 // the hash, as in a queue's index
+	Aborted  bool  // the record is only a placeholder, see [Writer.AddAborted]
 	Record   []byte
+}
+
+// IsPlaceholder reports whether a record stands for an aborted message. No send can store a record with these flags.
+func IsPlaceholder(r *message.Record) bool {
+	return r.SysFlag&message.FlagTransactionMask == message.FlagTransactionRollback && len(r.Body)+len(r.Properties) == 0
 }
 
 // Messages are those of a block, in order. There is at least one.
@@ -51,7 +57,7 @@ func (b *Block) Expand(codec *blocks.Codec, stored []byte) (Messages, error) {
 			break
 		}
 		tags, _ := message.Property(r.Properties, message.PropertyTags)
-		last = Message{r.Position, r.QueueOffset, message.TagHash(tags), plain[:n:n]}
+		last = Message{r.Position, r.QueueOffset, message.TagHash(tags), IsPlaceholder(&r), plain[:n:n]}
 		list, plain = append(list, last), plain[n:]
 	}
 	if len(plain) > 0 || len(list) == 0 || len(list) != b.Messages || last.Offset+1 != b.End || last.Position != b.Last {

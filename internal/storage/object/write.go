@@ -64,6 +64,15 @@ func (w *Writer) Add(record []byte, r *message.Record) {
 	w.locations = append(w.locations, uint64(r.Position-w.base)<<queueBits|uint64(r.QueueID))
 }
 
+// AddAborted adds a placeholder for the record of an aborted transaction. The queue then has no gap, which would count as a loss.
+func (w *Writer) AddAborted(r *message.Record) {
+	placeholder := message.Record{
+		Topic: r.Topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset, Position: r.Position, SysFlag: message.FlagTransactionRollback,
+		BornTime: r.BornTime, StoreTime: r.StoreTime, BornHost: r.BornHost, StoreHost: r.StoreHost,
+	}
+	w.Add(message.AppendRecord(nil, &placeholder), &placeholder)
+}
+
 // count adds a record to the description of its object.
 func count(o *entry.Object, r *message.Record) {
 	if o.Messages++; o.Messages == 1 {

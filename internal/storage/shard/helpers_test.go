@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	brokerstore "github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
@@ -29,6 +30,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/owner"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/internal/storage/view/producer"
+	"github.com/metaqio/metaq/internal/storage/view/producertxn"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/record"
 	"github.com/metaqio/metaq/internal/storage/view/setting"
@@ -52,6 +54,7 @@ type replica struct {
 	branches  *branch.View
 	owners    *owner.View
 	producers *producer.View
+	kafkaTxns *producertxn.View
 	archive   *archive.View
 	overrides *override.View
 	settings  *setting.View
@@ -71,7 +74,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows, r.branches, r.producers, r.archive}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows, r.branches, r.producers, r.kafkaTxns, r.archive}
 }
 
 type setup struct {
@@ -97,7 +100,7 @@ var logTo io.Writer = io.Discard
 func (s setup) open() (*replica, error) {
 	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
 	r.pops, r.settings, r.tables, r.branches, r.producers = pop.New(r.offsets), setting.New(), record.New(), branch.New(), producer.New()
-	r.archive = archive.New()
+	r.archive, r.kafkaTxns = archive.New(), brokerstore.NewTransactions(r.queues, func() message.Position { return 0 })
 	if s.segment == 0 {
 		s.segment = 1 << 20
 	}

@@ -76,6 +76,11 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		done := c.parked[i]
 		c.parked = slices.Delete(c.parked, i, i+1)
 		return &done
+	case entry.KindTransactionBatch:
+		txn := entry.ProducerTransaction{Producer: 1 + rng.Int64N(3), Serial: 1 + rng.Int64N(9), ID: "job"}
+		return &entry.TransactionBatch{ProducerTransaction: txn, Topic: topic, Queue: items[0].Queue, Count: 1, Offset: items[0].Offset}
+	case entry.KindEndProducerTransaction:
+		return &entry.EndProducerTransaction{Producer: 1 + rng.Int64N(3), Serial: 1 + rng.Int64N(9), Commit: rng.IntN(2) == 0}
 	case entry.KindProducerBatch:
 		return &entry.ProducerBatch{Topic: topic, Queue: items[0].Queue, Producer: rng.Int64N(3), Epoch: rng.Int32N(2), First: rng.Int32N(10), Count: 1, Offset: items[0].Offset}
 	case entry.KindPlanObject:

@@ -88,6 +88,7 @@ var layers = []layerRule{
 	{path: "client/internal/namespace", layer: 1},
 	{path: "client/internal/trace", layer: 1},
 	{path: "internal/storage/entry", layer: 1},
+	{path: "internal/storage/isolation", layer: 1},
 	{path: "internal/transport/protocol", layer: 1},
 	{path: "internal/storage/commitlog", layer: 1},
 	{path: "internal/storage/kv", layer: 1},
@@ -200,6 +201,7 @@ var layers = []layerRule{
 
 	{path: "internal/leader", layer: 5, sublayer: 13},
 	{path: "internal/gateway", layer: 5, sublayer: 14},
+	{path: "internal/usecases/kafkatxn", layer: 5, sublayer: 14},
 
 	{path: "client/outbox/*", layer: 6},
 	{path: "client/dedup/*", layer: 6},

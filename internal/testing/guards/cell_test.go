@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -29,6 +30,8 @@ type cell struct {
 	began  chan struct{} // closed by a request that waits without the shard's gauge counting it
 	stored browse.Message
 	handle string // by which the way names the message: a receipt, a recall handle, a transaction's ID
+
+	transactional *kafkatest.Producer
 
 	answer  string
 	refusal error

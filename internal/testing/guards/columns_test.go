@@ -110,7 +110,8 @@ func spendLimits(c *cell) {
 		err = sent.Decode(&answer.Ext)
 	}
 	c.must("", err)
-	if c.must(c.pull(root, protocol.ReqPullMessage, c.name, 0, sent.QueueOffset, nil)) == "" {
+	isHeld := c.transactional != nil // by the cell's open transaction
+	if c.must(c.pull(root, protocol.ReqPullMessage, c.name, 0, sent.QueueOffset, nil)) == "" && !isHeld {
 		c.must("", errors.New("the large message was not delivered"))
 	}
 }
@@ -134,7 +135,7 @@ var (
 	noCredential = regexp.MustCompile(`(?i)the request has none|names none|no credentials`)
 	noRight      = regexp.MustCompile(`has no permission|the key of an administrator|no message has the ID|another user has prepared`)
 	badLogin     = regexp.MustCompile(`no longer valid|token|not an enabled user`)
-	unauthorized = []code.Code{code.TopicAuthorizationFailed, code.GroupAuthorizationFailed}
+	unauthorized = []code.Code{code.TopicAuthorizationFailed, code.GroupAuthorizationFailed, code.TransactionalIDAuthorizationFailed}
 
 	byKey         = &column{name: "a key", id: "key", user: withKey, rules: rightful}
 	byToken       = &column{name: "a token", id: "token", user: withToken, rules: rightful}

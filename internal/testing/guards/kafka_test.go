@@ -38,7 +38,7 @@ func kafkaNoMessages() (list []string) {
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.DescribeCluster, kmsg.InitProducerID, kmsg.ListOffsets,
 		kmsg.FindCoordinator, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetFetch, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 		kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics, kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
-		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupHeartbeat,
+		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupHeartbeat, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.WriteTxnMarkers,
 
 		kmsg.DescribeLogDirs, kmsg.AlterReplicaLogDirs, kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders,
 		kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.DescribeUserSCRAMCredentials, kmsg.AlterUserSCRAMCredentials,
@@ -135,8 +135,16 @@ func (c *cell) overKafka(address string, as credential, f func(kafkaConn) (strin
 
 // produce sends the cell's message for a producer, which is 0 if it is not idempotent.
 func (k kafkaConn) produce(producer int64) (string, error) {
-	batch := kafkatest.Batch{Time: now(), Producer: producer, Records: []kmsg.Record{{Key: []byte(k.name), Value: []byte(k.body())}}}
-	request := kafkatest.Produce(k.name, k.partition, batch.Bytes())
+	batch := k.batch()
+	batch.Producer = producer
+	return k.store(kafkatest.Produce(k.name, k.partition, batch.Bytes()))
+}
+
+func (k kafkaConn) batch() kafkatest.Batch {
+	return kafkatest.Batch{Time: now(), Records: []kmsg.Record{{Key: []byte(k.name), Value: []byte(k.body())}}}
+}
+
+func (k kafkaConn) store(request *kmsg.ProduceRequest) (string, error) {
 	request.TimeoutMillis = 1000 // for which the server waits out a limit
 	answer, err := kafkatest.Do[*kmsg.ProduceResponse](k.Conn, request)
 	if err != nil {
@@ -256,6 +264,9 @@ func kafkaWays() []*way {
 	return []*way{
 		kafkaWay(kmsg.Produce, stores, publish, nothing, func(k kafkaConn) (string, error) { return k.produce(0) }),
 		kafkaWay(kmsg.Produce, stores, publish, nothing, func(k kafkaConn) (string, error) { return k.produce(1) }).with("of an idempotent producer", nil),
+		{entry: kafkaEntry(kmsg.Produce), variant: "in a transaction", traits: stores | overKafka, needs: publish, prepare: nothing, act: produceAndCommit},
+		{entry: kafkaEntry(kmsg.EndTxn), traits: settles | overKafka, needs: publish, prepare: openedByUser, act: (*cell).commitTransaction, effect: isStored},
+		kafkaWay(kmsg.TxnOffsetCommit, consumer, subscribe, plain, kafkaConn.commitInTransaction).with("", hasOffset),
 		kafkaWay(kmsg.Fetch, delivers|waits|byKafkaConsumer, subscribe, plain, kafkaConn.fetch),
 		kafkaWay(kmsg.JoinGroup, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.join).with("", succeeded),
 		kafkaWay(kmsg.ConsumerGroupHeartbeat, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.joinAsConsumer).with("", succeeded),

@@ -54,6 +54,10 @@ var Kinds = []Kind{
 	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "deadletters.resendTable"}},
 	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets"}},
 	{"Sequences", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindProducerBatch"}},
+	{"Open Kafka transactions", fates{Kept, Blocks, Dropped, Dropped, Dropped, Dropped, Dropped}, []string{
+		"KindTransactionBatch", "kafkatxn.rows", "kafkatxn.offsetsRows",
+	}},
+	{"Aborted offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindEndProducerTransaction"}},
 	{"Spools", fates{Blocks, Kept, Kept, Kept, Dropped, Held, Held}, []string{"node+spool", "spooled.spools", "spooling.discardedTable"}},
 	{"Imports", fates{Kept, Blocks, Kept, Dropped, Kept, Held, Kept}, []string{"KindSkipOffsets", "KindBackdate", "importing.Imports", "importing.cursors"}},
 }

@@ -194,9 +194,37 @@ var differences = []difference{
 		probe:  refusesOAuth, // franz-go: TestOAuthAuth
 	},
 	{
-		text:   "Transactions are refused, beginning with FindCoordinator.",
-		reason: "MetaQ has no coordinator for Kafka's transactions.",
-		probe:  refusesTransactions, // kafka-go: TestClientFindCoordinator; franz-go: TestTxnEtl
+		text:   "The end of a transaction takes no offset, and a fetch has neither markers nor aborted records, also with `read_uncommitted`.",
+		reason: "The server [hides aborted records](#transactions) from the consumers of all protocols.",
+		cases:  []pattern{{line: `(Produce .*BaseOffset|DescribeProducers .*CurrentTxnStartOffset): \d+ -> \d+`, request: `with transactions`}},
+	},
+	{
+		text:   "An InitProducerId that aborts a transaction waits for that, and raises the epoch once.",
+		reason: "Kafka answers `CONCURRENT_TRANSACTIONS`, and raises the epoch again for the repeated request.",
+		cases:  []pattern{{line: `(InitProducerID|EndTxn|DescribeTransactions) .*ProducerEpoch: \d+ -> \d+`, request: `with transactions`}},
+	},
+	{
+		text:   "An open transaction takes batches for all partitions of the shards that it has, and offsets of any group. DescribeTransactions lists the partitions with records.",
+		reason: "The coordinator keeps only shards, and each shard ends all that a transaction has stored there. So no record stays undecided.",
+		cases: []pattern{
+			{line: `(Produce|TxnOffsetCommit) .*ErrorCode: (48|120) -> 0`, request: `with transactions`, diverges: true},
+			{line: `DescribeTransactions .*Topics\[.*`},
+		},
+	},
+	{
+		text:   "Only the versions of requests that know `TRANSACTION_ABORTABLE` get that code.",
+		reason: "Kafka now and then gives it to older versions too, in place of `INVALID_TXN_STATE`.",
+		cases:  []pattern{{line: `(Produce v([3-9]|10)|TxnOffsetCommit v[0-3]) .*ErrorCode: 120 -> 48`}},
+	},
+	{
+		text:   "A batch with the wrong transactional ID is refused, also if its producer has an open transaction in the partition.",
+		reason: "The ID decides whose transaction it is. Kafka then goes by the producer ID alone.",
+		cases:  []pattern{{line: `Produce .*ErrorCode: 0 -> 49`, request: `TransactionID=unknown`, diverges: true}},
+	},
+	{
+		text:   "DescribeProducers shows the epoch, the sequence number and the store time of a producer's last batch, and no epoch of the coordinator.",
+		reason: "No marker changes them.",
+		cases:  []pattern{{line: `DescribeProducers .*ActiveProducers\[\](\.(CoordinatorEpoch|LastSequence|ProducerEpoch): .*|: present -> absent)`}},
 	},
 	{
 		text:   "Share groups are refused.",

@@ -38,6 +38,9 @@ func (s *player) flatten(response kmsg.Response) fields {
 	if deleted, ok := response.(*kmsg.DeleteTopicsResponse); ok { // Kafka shuffles this list, in which two answers may have the same name
 		slices.SortStableFunc(deleted.Topics, func(a, b kmsg.DeleteTopicsResponseTopic) int { return int(a.ErrorCode - b.ErrorCode) })
 	}
+	if fetched, ok := response.(*kmsg.FetchResponse); ok && s.txn != nil {
+		return committedValues(fetched)
+	}
 	f := fields{}
 	s.addFields(f, "", "", reflect.ValueOf(response))
 	return f

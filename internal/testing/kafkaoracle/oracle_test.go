@@ -18,13 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 var (
 	kafka     = flag.String("kafka", "", "the address of a new Apache Kafka with the properties of test/kafka/oracle_test.go; without it, the recording answers")
-	sequences = flag.Int("sequences", 150, "how many sequences are played against a running Kafka")
+	sequences = flag.Int("sequences", 225, "how many sequences are played against a running Kafka")
 	recording = flag.String("recording", "testdata/kafka.json.gz", "the file with Kafka's responses")
 	record    = flag.Bool("record", false, "write the responses of the running Kafka to the recording")
 )
@@ -92,6 +93,11 @@ func responsesOfKafka(t *testing.T, offered versions) (all [][]step) {
 			if result := ask[*kmsg.InitProducerIDResponse](p, kmsg.NewPtrInitProducerIDRequest(), 2).ErrorCode; result != 0 {
 				return fmt.Errorf("InitProducerId gets %d", result)
 			}
+			ask[kmsg.Response](p, &kmsg.FindCoordinatorRequest{CoordinatorKey: "probe", CoordinatorType: 1}, 2)
+			described := ask[*kmsg.DescribeTransactionsResponse](p, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"probe"}}, 0)
+			if result := code.Code(described.TransactionStates[0].ErrorCode); result != code.TransactionalIDNotFound {
+				return fmt.Errorf("the coordinator of transactions answers with %w", result)
+			}
 			return nil
 		})
 	})
@@ -131,7 +137,7 @@ func TestResponsesAreThoseOfKafka(t *testing.T) {
 		f := result.unknown[kind]
 		t.Errorf("%d times, first in %s", f.count, f.example)
 	}
-	for _, g := range generators {
+	for _, g := range slices.Concat(generators, transactionGenerators) {
 		for version := max(offered[g.key].MinVersion, g.minVersion); version <= offered[g.key].MaxVersion; version++ {
 			if name := fmt.Sprintf("%s v%d", g.key.Name(), version); result.compared[name] == 0 {
 				t.Errorf("%s was never compared", name)
@@ -141,7 +147,7 @@ func TestResponsesAreThoseOfKafka(t *testing.T) {
 }
 
 // seedsToMeetAll is the number of sequences in which each known difference has to occur.
-const seedsToMeetAll = 2000
+const seedsToMeetAll = 3000
 
 // A finding is a difference without a row.
 type finding struct {

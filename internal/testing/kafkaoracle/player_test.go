@@ -151,6 +151,7 @@ type player struct {
 	symbols  map[any]string // for the values that a server chooses, such as the IDs of topics and members
 	members  map[string]*member
 	producer producer
+	txn      *transactional  // nil unless the sequence is about transactions
 	joining  map[string]bool // the groups whose last JoinGroup has not succeeded
 	events   map[string]bool // see situation
 	fetched  int64           // the offset of the last fetch
@@ -168,6 +169,9 @@ func play(p *peer, offered versions, seed uint64) (steps []step) {
 		Rand: rand.New(rand.NewPCG(seed, 0)), peer: p, offered: offered, prefix: fmt.Sprintf("s%d.", seed),
 		topicIDs: map[string][16]byte{}, symbols: map[any]string{}, members: map[string]*member{},
 		joining: map[string]bool{}, events: map[string]bool{},
+	}
+	if seed%transactionEvery == transactionEvery-1 {
+		s.txn = &transactional{raisesEpoch: s.oneIn(2)}
 	}
 	for len(steps) < stepsOfSequence {
 		g := s.nextGenerator(len(steps))
@@ -191,6 +195,11 @@ func (s *player) nextGenerator(step int) *generator {
 	if step == 0 {
 		return &generators[0]
 	}
+	for s.txn != nil {
+		if g := &transactionGenerators[s.IntN(len(transactionGenerators))]; s.IntN(20) < g.weight {
+			return g
+		}
+	}
 	subject := subjects[int(s.prefix[len(s.prefix)-2])%len(subjects)]
 	for {
 		g := &generators[s.IntN(len(generators))]
@@ -201,7 +210,11 @@ func (s *player) nextGenerator(step int) *generator {
 }
 
 func (s *player) send(request kmsg.Request, changesTopics bool) step {
-	response := s.peer.translate(request)
+	send := s.peer.translate
+	if s.txn != nil {
+		send = s.sendInTransaction
+	}
+	response := send(request)
 	if changesTopics {
 		s.peer.awaitChanges()
 		s.readTopicIDs()
@@ -213,6 +226,9 @@ func (s *player) send(request kmsg.Request, changesTopics bool) step {
 
 // situation names the earlier events that explain a known difference.
 func (s *player) situation() (text string) {
+	if s.txn != nil {
+		text += ", with transactions"
+	}
 	if len(s.joining) > 0 {
 		text += ", after an unfinished join"
 	}

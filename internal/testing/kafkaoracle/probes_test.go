@@ -103,10 +103,4 @@ func refusesOAuth(p *peer) {
 	p.requireCode(code.UnsupportedSASLMechanism, ask[*kmsg.SASLHandshakeResponse](p, &kmsg.SASLHandshakeRequest{Mechanism: "OAUTHBEARER"}, 1).ErrorCode)
 }
 
-func refusesTransactions(p *peer) {
-	const transactionKey = 1
-	request := &kmsg.FindCoordinatorRequest{CoordinatorKey: "payments", CoordinatorType: transactionKey}
-	p.requireCode(code.TransactionalIDAuthorizationFailed, ask[*kmsg.FindCoordinatorResponse](p, request, 2).ErrorCode)
-}
-
 func lacksShareGroups(p *peer) { require.NotContains(p.t, p.offers, kmsg.ShareFetch) }

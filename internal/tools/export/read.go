@@ -29,6 +29,8 @@ type cursor struct {
 	head  int64 // the store time of the message at next, if that waits for a later hour; else 0
 	// newest is the store time of the message before end, once a message from the future has made it matter.
 	newest int64
+	// aborted says that the offsets which the current pull has skipped belong to aborted transactions, so they are no loss.
+	aborted bool
 }
 
 // read fills a file until it is full or no cursor has more messages for it. Queues alternate, so the server reads its log about once.
@@ -75,12 +77,13 @@ func (s *shard) read(ctx context.Context, cursors []*cursor, f *file) error {
 
 // consume moves a cursor over the result of a pull.
 func (s *shard) consume(ctx context.Context, c *cursor, pulled admin.Records, f *file) error {
+	c.aborted = pulled.Aborted > 0 && c.ask == c.next && pulled.Next-c.ask == pulled.Aborted+countRecords(pulled.Bytes)
 	if len(pulled.Bytes) == 0 {
 		if pulled.Max < c.end {
 			return replaced(c, fmt.Sprintf("ends at offset %d", pulled.Max))
 		}
-		if c.ask = max(pulled.Next, pulled.Min); c.ask >= c.end {
-			s.skip(c, c.end, s.Now(), f)
+		if c.ask = max(pulled.Next, pulled.Min); c.ask >= c.end || c.aborted {
+			s.skip(c, min(c.ask, c.end), s.Now(), f)
 		}
 		return nil
 	}
@@ -106,9 +109,20 @@ func (s *shard) consume(ctx context.Context, c *cursor, pulled admin.Records, f 
 	return f.table.Flush()
 }
 
+func countRecords(records []byte) (count int64) {
+	for r := new(message.Record); len(records) > 0; count++ {
+		n, err := r.Parse(records)
+		if err != nil {
+			break
+		}
+		records = records[n:]
+	}
+	return count
+}
+
 // skip moves a cursor over offsets without messages, which were stored before a time.
 func (s *shard) skip(c *cursor, to int64, before time.Time, f *file) {
-	if !s.sparse {
+	if !s.sparse && !c.aborted {
 		f.addLoss(loss{c.queue.ID, c.next, to, hourOf(earliest(before, s.Now())), causeRemoved})
 	}
 	c.next, c.ask, c.last = to, to, 0

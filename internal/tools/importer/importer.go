@@ -74,7 +74,7 @@ func isFinal(err error) bool {
 		passing := []string{refusal.Conflict.String(), refusal.TopicNotFound.String(), refusal.GroupNotFound.String()}
 		return p.Status < http.StatusInternalServerError && p.Status != http.StatusTooManyRequests && !slices.Contains(passing, p.Code)
 	}
-	return errors.As(err, new(finalError)) || source.IsDenied(err)
+	return errors.As(err, new(finalError)) || source.IsDenied(err) || errors.Is(err, source.ErrAborted)
 }
 
 // After an error, work begins anew with a pause that doubles between these.

@@ -29,17 +29,19 @@ type Shard struct {
 	Groups    []string   `json:"groups,omitempty"`    // whose offsets or acknowledgements are missing
 	Changes   int        `json:"changes,omitempty"`   // of topics, groups and settings
 	Imported  int64      `json:"imported,omitempty"`  // copies of messages that the source of an import still serves
+	Undecided int64      `json:"undecided,omitempty"` // messages of Kafka transactions that have no end in the folder
 
-	folder   *Folder
-	fork     takeover.Fork
-	done     takeover.Salvaged
-	start    message.Position          // of a walk
-	first    message.Position          // of the first entry behind the fork
-	ended    map[message.Position]bool // half and delayed messages behind the fork: true if committed, false if rolled back or recalled
-	topics   map[string]entry.Topic    // that were created or changed behind the fork
-	needed   map[string]bool           // the topics of Messages
-	decided  map[string]bool           // XIDs that are ended behind the fork
-	switched bool                      // an import's copy has ended behind the fork, so its source may be gone
+	folder       *Folder
+	fork         takeover.Fork
+	done         takeover.Salvaged
+	start        message.Position          // of a walk
+	first        message.Position          // of the first entry behind the fork
+	ended        map[message.Position]bool // half and delayed messages behind the fork: true if committed, false if rolled back or recalled
+	topics       map[string]entry.Topic    // that were created or changed behind the fork
+	needed       map[string]bool           // the topics of Messages
+	decided      map[string]bool           // XIDs that are ended behind the fork
+	switched     bool                      // an import's copy has ended behind the fork, so its source may be gone
+	transactions transactions
 }
 
 // Decision is the outcome of a transaction or a timer in the former cluster.
@@ -54,6 +56,7 @@ func (f *Folder) plan(name string, fork takeover.Fork, done takeover.Salvaged) (
 	s = &Shard{
 		Name: name, folder: f, fork: fork, done: done,
 		ended: map[message.Position]bool{}, topics: map[string]entry.Topic{}, needed: map[string]bool{}, decided: map[string]bool{},
+		transactions: newTransactions(),
 	}
 	if s.start, err = f.start(fork); err != nil {
 		return nil, err
@@ -70,10 +73,11 @@ func (f *Folder) plan(name string, fork takeover.Fork, done takeover.Salvaged) (
 		}
 		for _, command := range c.commands {
 			s.recordCommand(command, groups)
+			s.transactions.record(command)
 		}
 		return nil
 	})
-	s.Groups = slices.Sorted(maps.Keys(groups))
+	s.Groups, s.Undecided = slices.Sorted(maps.Keys(groups)), s.transactions.undecided()
 	if err != nil || s.Until.IsZero() {
 		return s, err
 	}
@@ -164,7 +168,7 @@ func (s *Shard) each(fn func(*salvaging.Message) error) error {
 			return nil
 		}
 		var owner entry.Command // of the messages
-		commands := c.carried()
+		commands, uncommitted := c.carried(), s.transactions.uncommitted(c)
 		if c.Flags&commitlog.FlagExclusive != 0 && len(commands) == 1 && len(c.messages) > 0 {
 			owner = commands[0]
 		}
@@ -172,7 +176,7 @@ func (s *Shard) each(fn func(*salvaging.Message) error) error {
 			m := &c.messages[i]
 			committed, ended := s.ended[m.Record.Position]
 			m.Committed = committed
-			if ended && !committed || c.derives(m) || s.repeats(m) {
+			if ended && !committed || c.derives(m) || s.repeats(m) || uncommitted.has(&m.Record) {
 				continue
 			}
 			m.Command, m.Following = owner, len(c.messages)-1-i

@@ -161,6 +161,25 @@ func TestBranchesGoWithTheirDecisions(t *testing.T) {
 	require.Equal(t, []string{"2 *entry.PrepareBranch", "4 *entry.EndBranch", "5 *entry.EndBranch"}, sent)
 }
 
+func TestOnlyCommittedKafkaTransactionsAreSalvaged(t *testing.T) {
+	var l log
+	send := func(producer, serial int64, id string) {
+		r := record("orders", id)
+		r.QueueOffset = message.QueueOffset(len(l))
+		l.add(1, r, &entry.TransactionBatch{ProducerTransaction: entry.ProducerTransaction{Producer: producer, Serial: serial}, Topic: "orders", Count: 1, Offset: r.QueueOffset})
+	}
+	l.add(1, nil)
+	send(1, 1, "committed")
+	send(2, 1, "aborted")
+	l.add(1, record("orders", "plain"))
+	l.add(1, nil, &entry.EndProducerTransaction{Producer: 1, Serial: 1, Commit: true}, &entry.EndProducerTransaction{Producer: 2, Serial: 1})
+	send(1, 1, "late")
+	send(1, 2, "open")
+	p, kinds := l.plan(t, takeover.Entry{Term: 1, Index: 1}, takeover.Salvaged{})
+	require.Equal(t, []string{"committed message", "plain message"}, kinds)
+	require.EqualValues(t, 1, p.Shards[0].Undecided)
+}
+
 func TestRequestsThatShareAnEntryAreSalvagedSeparately(t *testing.T) {
 	work := [][]byte{message.AppendRecord(nil, record("orders", "work"))}
 	spool := &entry.PutRecord{Table: "spools", Key: "A", Value: `{"id":"A","delivered":1}`}

@@ -23,6 +23,9 @@ const (
 	MaxMergeBytes   = 128 << 10
 )
 
+// FieldAborted is in the answer to a pull that has skipped messages of aborted Kafka transactions, and counts them.
+const FieldAborted = "metaqAborted"
+
 // MergeLimit is the size of a merged batch that the answer to a send allows; 0 if it allows none.
 func MergeLimit(answer *Ext) int {
 	if _, allowed := answer.Get(FieldMerge); !allowed {

@@ -199,6 +199,8 @@ func (fs *findings) shard(r *sample.Replica) {
 	fs.check(ArchiveBehind, r.Shard, r.Archive.Waiting.Seconds()).say("Messages of shard %s have waited %v for the archive", r.Shard, r.Archive.Waiting.Round(time.Second))
 	fs.check(ArchiveFailing, r.Shard, oneIf(r.Archive.Problem != "")).say("The archive of shard %s fails: %s", r.Shard, r.Archive.Problem)
 	fs.check(OldBranches, r.Shard, r.BranchAge.Seconds()).say("An XA branch has been unfinished for %v on shard %s (%d unfinished)", r.BranchAge.Round(time.Second), r.Shard, r.Branches)
+	fs.check(OldKafkaTransactions, r.Shard, r.KafkaTransactions.Age.Seconds()).say("The Kafka transaction of %s has been open for %v on shard %s (%d open)",
+		r.KafkaTransactions.Oldest, r.KafkaTransactions.Age.Round(time.Second), r.Shard, r.KafkaTransactions.Open)
 	if f := fs.check(OldTransactions, r.Shard, r.TransactionAge.Seconds()); f != nil {
 		f.owner = fs.owner("producer", r.TransactionGroup)
 		f.say("A transaction of producer group %s has been open for %v on shard %s (%d open)",

@@ -24,6 +24,7 @@ const (
 	LateTimers           Kind = "late-timers"
 	OldTransactions      Kind = "old-transactions"
 	OldBranches          Kind = "old-branches"
+	OldKafkaTransactions Kind = "old-kafka-transactions"
 	RefusedSends         Kind = "refused-sends"
 	NoLeader             Kind = "no-leader"
 	ImportStalled        Kind = "import-stalled"
@@ -108,6 +109,8 @@ var kinds = []KindInfo{
 		"Start a producer of that group, or find it with `metaq txn list` and decide it yourself.", 300, 60, Warning},
 	{OldBranches, ofShard, "seconds", "A transaction manager has not finished an XA branch.",
 		"Start the application, whose recovery finishes it, or find it with `metaq txn branch list` and decide it yourself.", 300, 60, Warning},
+	{OldKafkaTransactions, ofShard, "seconds", "A Kafka producer has not ended a transaction, so the consumers of its queues wait.",
+		"Start the job, which commits or aborts it, or find it with `metaq txn kafka list` and abort it yourself.", 300, 60, Warning},
 	{RefusedSends, ofShard, "per second", "Producers get errors, and their messages are not stored.",
 		"Follow the quoted refusal; `metaq_refused_requests_total` counts all reasons.", 0, 60, Critical},
 	{AccessDenied, ofShard, "", "Clients of a user are refused again and again: their secret is wrong or revoked, or they lack a right.",

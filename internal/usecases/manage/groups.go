@@ -46,6 +46,7 @@ type Progress struct {
 	Lost          int64  `json:"lost,omitempty" doc:"Messages from the committed offset on that retention has deleted. They are no part of the lag."`
 	InFlight      int64  `json:"in_flight" doc:"Messages that members have. Unknown, and so 0, for Kafka's consumers."`
 	Client        string `json:"client,omitempty" doc:"The member that pulls the queue, or to which the partition is assigned."`
+	HeldBy        string `json:"held_by,omitempty" doc:"The transactional ID of the open Kafka transaction that the group has reached."`
 	StalledMillis int64  `json:"stalled_ms,omitempty" doc:"For how long the same delivered message has been the oldest that is not acknowledged."`
 }
 
@@ -61,7 +62,7 @@ func (s Shard) progress(name string, topics ...string) (list []Progress) {
 		for _, b := range a.Backlog(name, topic) {
 			p := Progress{
 				Topic: topic, Shard: s.Name, Queue: b.Queue, Offset: int64(b.Offset), Oldest: int64(b.Oldest), Min: int64(b.Min), Max: int64(b.Max),
-				Lag: b.Messages, Lost: b.Lost, InFlight: b.Given, Client: b.Client,
+				Lag: b.Messages, Lost: b.Lost, InFlight: b.Given, Client: b.Client, HeldBy: b.HeldBy,
 			}
 			if p.Lag > 0 {
 				p.LagMillis = max(a.Now()-cmp.Or(a.StoredAt(topic, b.Queue, b.Oldest), math.MaxInt64), 0)

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/producertxn"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -176,6 +177,11 @@ func (p *pendingCount) countHalves(ctx context.Context) error {
 			}
 		}
 		behind, more = l.Next, l.Next != 0
+	}
+	for _, t := range p.ProducerTransactions(0) {
+		if slices.ContainsFunc(t.Queues, func(q producertxn.Key) bool { return q.Topic == p.topic.Name && (p.cut.Whole || q.Queue >= p.cut.From) }) {
+			n++
+		}
 	}
 	p.add(PendingHalf, "", n, more)
 	return context.Cause(ctx)

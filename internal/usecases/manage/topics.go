@@ -55,7 +55,7 @@ func (u *TopicUsage) add(shard TopicUsage) {
 
 func stored(queues []admin.QueueStats) (messages int64) {
 	for _, q := range queues {
-		messages += int64(max(q.Max-q.Min, 0))
+		messages += int64(max(q.Max-q.Min, 0)) - q.Aborted
 	}
 	return messages
 }

@@ -38,6 +38,8 @@ type Options struct {
 	GRPC GRPC
 	// Kafka counts the requests, connections and groups of Kafka's protocol. It may be nil.
 	Kafka Kafka
+	// KafkaTransactions may be nil.
+	KafkaTransactions KafkaTransactions
 	// Ready returns an error if the node is not ready, as /readyz does.
 	Ready func() error
 	// Failures says why replicas on this node are closed, by shard.

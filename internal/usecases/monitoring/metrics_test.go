@@ -96,6 +96,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 		}))
 	}
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
+	e.opts.KafkaTransactions = oneCommit{}
 	e.opts.Brokers, e.opts.GRPC, e.opts.Kafka = slices.Values(brokers), oneCall{}, oneFetch{}
 	e.opts.Control = brokers[0]
 	e.opts.Protocols = func() []Protocol {
@@ -280,3 +281,8 @@ func (oneFetch) WaitingFetches() int64                              { return 0 }
 func (oneFetch) ExpiredGroups() int64                               { return 0 }
 func (oneFetch) Groups() (members, rebalances int64)                { return 0, 0 }
 func (oneFetch) Requests(f func(request, code string, calls int64)) { f("Fetch", "0", 1) }
+
+type oneCommit struct{}
+
+func (oneCommit) Ended(f func(string, int64)) { f("committed", 1) }
+func (oneCommit) IDs() int                    { return 1 }

@@ -37,5 +37,35 @@ func transactionFamilies() []family {
 				emit(float64(s.broker.Stats.BranchesEnded[entry.Rollback].Load()), "rolled-back")
 			},
 		},
+		now(aboutTxns, "metaq_kafka_transactions_open", "Open transactions of Kafka's producers that have messages in the shard.",
+			func(s *scrape) float64 { return float64(s.gauges.KafkaTransactions.Open) }),
+		now(aboutTxns, "metaq_kafka_transaction_oldest_age_seconds", "For how long the oldest of them has held up a queue, 0 if there is none.",
+			func(s *scrape) float64 { return s.gauges.KafkaTransactions.Age.Seconds() }),
+		{
+			heading: aboutTxns, name: "metaq_kafka_transactions_ended_total", kind: counter, labels: []string{"outcome"},
+			help: "Kafka transactions that this node has ended as their coordinator, by outcome; all but `committed` are aborts.",
+			each: func(s *scrape, emit func(float64, ...string)) {
+				if s.opts.KafkaTransactions != nil {
+					s.opts.KafkaTransactions.Ended(func(outcome string, count int64) { emit(float64(count), outcome) })
+				}
+			},
+		},
+		{
+			heading: aboutTxns, name: "metaq_kafka_transactional_ids", kind: gauge, help: "Transactional IDs in the cluster, which `max-transactional-ids` bounds.",
+			value: func(s *scrape) float64 {
+				if s.opts.KafkaTransactions == nil {
+					return 0
+				}
+				return float64(s.opts.KafkaTransactions.IDs())
+			},
+		},
 	}
+}
+
+// KafkaTransactions is the source of the metrics of the transaction coordinator.
+type KafkaTransactions interface {
+	// Ended calls f with the number of transactions for each outcome.
+	Ended(f func(outcome string, count int64))
+	// IDs is the number of transactional IDs.
+	IDs() int
 }

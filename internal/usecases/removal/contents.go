@@ -57,6 +57,7 @@ var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s
 	c.pend(int64(g.Timers), "%d delayed messages are not due yet")
 	c.pend(int64(g.Transactions), "%d transactions are not decided")
 	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
+	c.pend(g.KafkaTransactions.Open, "%d Kafka transactions are open")
 	r := s.Sampler.Count(ctx)
 	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t }, s.Config())
 	archived, err := s.Archive.Topics()

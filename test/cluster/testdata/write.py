@@ -107,6 +107,25 @@ def use_kafka(hosts: list[str]) -> None:
     assert call_kafka(host, 14, 0, group + joined[2:6] + member + one + member + sized("i", b"assigned"))[:2] == b"\0\0"
 
 
+def transact(hosts: list[str]) -> None:
+    """Adds Kafka's transactions to the only partition of transacted: an aborted one, a committed one and an open one."""
+    one, topic, name = struct.pack(">i", 1), sized("h", b"transacted"), sized("h", b"job")
+
+    def call(key: int, version: int, body: bytes, code: slice) -> bytes:
+        return next(answer for host in hosts if (answer := call_kafka(host, key, version, body))[code] == b"\0\0")
+
+    call_kafka(hosts[0], 3, 1, one + topic)
+    producer = call(22, 0, name + struct.pack(">i", 60_000), slice(4, 6))[6:16]
+    for sequence, (value, commit) in enumerate(((b"aborted", b"\0"), (b"committed", b"\1"), (b"open", b""))):
+        call(24, 0, name + producer + one + topic + one + bytes(4), slice(-2, None))
+        fields = b"\0\0\0\x01" + bytes([2 * len(value)]) + value + b"\0"
+        checked = struct.pack(">hiqq", 0x10, 0, SOURCE_TIME, SOURCE_TIME) + producer + struct.pack(">ii", sequence, 1) + bytes([2 * len(fields)]) + fields
+        batch = bytes(8) + sized("i", struct.pack(">ibI", -1, 2, crc32c(checked)) + checked)
+        call(0, 3, name + struct.pack(">hi", -1, 30_000) + one + topic + one + bytes(4) + sized("i", batch), slice(24, 26))
+        if commit:
+            call(26, 0, name + producer + commit, slice(4, 6))
+
+
 def record(topic: str, offset: int, body: str) -> bytes:
     """Encodes a message of queue 0 as RocketMQ stores it. Its body is also its key."""
     host = struct.pack(">4BI", 192, 0, 2, 1, 10911)
@@ -228,6 +247,8 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         add_scale(run, host)
     if number >= 19:
         add_retention(run, host)
+        run("topic create transacted --queues 1 --broker broker-b")
+        transact(hosts)
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()

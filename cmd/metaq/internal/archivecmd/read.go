@@ -126,7 +126,7 @@ func (r *reader) read(ctx context.Context, from objectstore.Store, name string) 
 				return err
 			}
 			hash := maphash.Bytes(r.seed, list[i].Record)
-			if _, repeated := r.printed[hash]; repeated {
+			if _, repeated := r.printed[hash]; repeated || list[i].Aborted {
 				continue
 			}
 			r.printed[hash] = record.Position

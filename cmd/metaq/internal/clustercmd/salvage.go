@@ -88,6 +88,9 @@ func describeSalvage(cmd *cobra.Command, plan *salvage.Plan) {
 		if s.Imported > 0 {
 			cli.Done(cmd, "  not salvaged: %s that an import had copied; its source still has them", cli.Counted(s.Imported, "message"))
 		}
+		if s.Undecided > 0 {
+			cli.Done(cmd, "  not salvaged: %s of Kafka transactions that the folder does not end", cli.Counted(s.Undecided, "message"))
+		}
 		if len(s.Groups) > 0 {
 			cli.Done(cmd, "  not salvaged: offsets of %s, which may get messages again", strings.Join(s.Groups, ", "))
 		}

@@ -122,7 +122,7 @@ func (l *Ledger) Has(set Set, letter Letter) (bool, error) {
 	if letter.Offset < q.Low || letter.Offset >= q.High {
 		return false, nil
 	}
-	found, err := l.store.Entries(q.Queue, letter.Offset, make([]queue.Entry, 1))
+	found, err := l.store.RawEntries(q.Queue, letter.Offset, make([]queue.Entry, 1))
 	if err != nil {
 		return false, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/storage/isolation"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,12 +29,14 @@ const (
 
 // Scan describes the range of a queue to search, and the filter to apply.
 type Scan struct {
-	Queue    *queue.Queue
-	Filter   filter.Filter
-	Offset   message.QueueOffset // from here on
-	End      message.QueueOffset // up to here, if it is positive
-	Max      int
-	MaxBytes int // lowers max-pull-bytes, if it is positive
+	Queue  *queue.Queue
+	Filter filter.Filter
+	Offset message.QueueOffset // from here on
+	End    message.QueueOffset // up to here, if it is positive
+	Max    int
+	// Uncommitted also selects the messages of open transactions, and those behind them.
+	Uncommitted bool
+	MaxBytes    int // lowers max-pull-bytes, if it is positive
 	// Start is the log position before which records are skipped. Retention has dropped those, though a queue lists them until it is
 	// trimmed.
 	Start  message.Position
@@ -98,6 +101,27 @@ func (q *Scan) Want(c *config.Config) int {
 // Choose sets Entries to the entries of found that match, up to maxBytes, and returns the offset at which to continue in a queue that ends
 // at end. A filter has to read records; with hot set, only records in memory are read. Choose fails only if it could not examine anything.
 func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, maxBytes int, hot bool) (next message.QueueOffset, err error) {
+	if q.Queue.Isolation() == nil {
+		return p.choose(q, found, end, maxBytes, hot)
+	}
+	found, stable := q.Visible(found)
+	if next, err = p.choose(q, found, min(end, stable), maxBytes, hot); err != nil {
+		return 0, err
+	}
+	return max(next, min(q.Queue.Isolation().SkipAborted(next), end, stable, cmp.Or(q.End, end))), nil
+}
+
+// Visible is [queue.Queue.Committed] for the scan's isolation level.
+func (q *Scan) Visible(found []queue.Entry) (_ []queue.Entry, end message.QueueOffset) {
+	if !q.Uncommitted {
+		return q.Queue.Committed(found)
+	}
+	q.Queue.HideAborted(found)
+	return found, isolation.None
+}
+
+// choose is Choose for visible entries.
+func (p *Picker) choose(q *Scan, found []queue.Entry, end message.QueueOffset, maxBytes int, hot bool) (next message.QueueOffset, err error) {
 	if q.End > 0 {
 		before, _ := slices.BinarySearchFunc(found, q.End, func(e queue.Entry, end message.QueueOffset) int { return cmp.Compare(e.Offset, end) })
 		if before == 0 && len(found) > 0 {
@@ -159,7 +183,7 @@ func (c *chosen) takeFirst(n int) (looked int) {
 	return looked
 }
 
-// lost reports whether the log has lost the message of an entry.
+// lost reports whether the log has lost the message of an entry, or the message is aborted.
 func (c *chosen) lost(e *queue.Entry) bool {
 	return e.Size == 0 || e.Position < c.wanted.Start || c.damaged && c.picker.store.Shard.Log().IsDamagedRecord(e.Position)
 }

@@ -135,7 +135,7 @@ func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 				return look, nil
 			}
 			look.scan.Offset = start
-			if start >= from.End() || c.ahead != nil && c.ahead.covers(from, start, &q) {
+			if start >= from.StableEnd() || c.ahead != nil && c.ahead.covers(from, start, &q) {
 				continue
 			}
 			var one [1]queue.Entry
@@ -164,9 +164,6 @@ func (p *Pass) chooseAhead(look *coldPop, r *Request) (*prefetched, error) {
 		a.next = look.high
 	} else if look.scan.Queue.Archived() { // an operator has given up the messages between
 		a.next = max(start, look.scan.Queue.Indexed())
-	}
-	if look.scan.Filter.All() {
-		return a, nil
 	}
 	look.scan.Max = len(found)
 	next, err := p.picker.Choose(&look.scan, found, a.next, math.MaxInt, false)

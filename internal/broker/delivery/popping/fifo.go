@@ -140,7 +140,7 @@ func (p *Pass) fifoOffset(q *attempt, in *fifoQueue) message.QueueOffset {
 
 // popLists takes messages of one queue: those that wait in ready lists, then new ones.
 func (p *Pass) popLists(q *attempt, in *fifoQueue) {
-	at, end := p.fifoOffset(q, in), in.topic.Queues.Queues[in.id].End()
+	at, end := p.fifoOffset(q, in), in.topic.Queues.Queues[in.id].StableEnd()
 	if at == end && in.lists == nil {
 		return
 	}

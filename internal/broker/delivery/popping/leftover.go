@@ -88,7 +88,7 @@ func (s *Service) moveLeftOvers(ctx context.Context, term uint64) (moved bool, p
 // readLeftOver reads up to n messages of l, and prepares their copies. The messages move in order, so an unreadable one delays the
 // following ones.
 func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf func(*message.Record) (*sending.Request, error)) (list []redelivery, err error) {
-	entries, err := s.store.Entries(l.queue, l.at, make([]queue.Entry, min(n, returnBatch)))
+	entries, err := s.store.RawEntries(l.queue, l.at, make([]queue.Entry, min(n, returnBatch)))
 	if err != nil {
 		return nil, fmt.Errorf("read what group %s has left in topic %s, queue %d: %w", l.group, l.retry, l.queue.ID(), err)
 	}

@@ -277,7 +277,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	if c.inFlight == 0 {
 		at = p.store.Offsets.Of(q.Group, d.Name).At(id)
 	}
-	if at == from.End() && !q.Order {
+	if at == from.StableEnd() && !q.Order {
 		return
 	}
 	if c.broken || q.Order && (c.inFlight > 0 || p.pops.FIFO(q.Group, d.Name, id) != nil) {
@@ -295,7 +295,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, true
 		return
 	}
-	if start >= from.End() || !p.beforeBarrier(q, kind, from, start) || !p.passesGates(q) || q.noRetries && kind != PopTopic {
+	if start >= from.StableEnd() || !p.beforeBarrier(q, kind, from, start) || !p.passesGates(q) || q.noRetries && kind != PopTopic {
 		p.beginEmpty(q, kind, id, at, start)
 		return
 	}
@@ -304,7 +304,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		return
 	}
 	if !q.Order && p.pops.Out(q.Group, d.Name, id) >= p.tx.Config.MaxPopped {
-		q.got.Rest += int64(from.End() - start)
+		q.got.Rest += int64(from.StableEnd() - start)
 		q.got.Full = true
 		return
 	}
@@ -313,8 +313,8 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, errors.Is(err, store.ErrCold)
 		return
 	}
-	q.got.Rest += int64(from.End() - next)
-	q.unfinished = next < from.End() && !q.stoppedForRival
+	q.got.Rest += int64(from.StableEnd() - next)
+	q.unfinished = next < from.StableEnd() && !q.stoppedForRival
 	n := len(q.got.offsets)
 	last := 0
 	if k := len(q.got.Parts); k > 0 {

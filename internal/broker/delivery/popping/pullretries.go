@@ -136,7 +136,7 @@ func (s *Service) searchRetries(u *unreadRetries, scan *retryScan) (stepped bool
 	if from >= u.end || s.store.Now() < scan.notBefore {
 		return false, nil
 	}
-	entries, err := s.store.Entries(u.queue, from, make([]queue.Entry, returnBatch))
+	entries, err := s.store.RawEntries(u.queue, from, make([]queue.Entry, returnBatch))
 	if err != nil {
 		return false, err
 	}

@@ -54,11 +54,11 @@ func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*key
 	if err != nil {
 		return nil, err
 	}
-	if start >= from.End() || !p.beforeBarrier(q, in.kind, from, start) || !p.passesGates(q) {
+	if start >= from.StableEnd() || !p.beforeBarrier(q, in.kind, from, start) || !p.passesGates(q) {
 		p.beginEmpty(q, in.kind, in.id, at, start)
 		return nil, nil
 	}
-	q.got.Rest += int64(from.End() - start)
+	q.got.Rest += int64(from.StableEnd() - start)
 	capacity := p.tx.Config.MaxPopped - in.lists.Len()
 	if capacity <= 0 { // an acknowledgement wakes the request
 		return nil, nil
@@ -85,7 +85,7 @@ func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO) {
 	}
 	c.Next, c.Read, c.Filter = next, s.queued(p.picker.Entries), q.filterID()
 	q.got.Rest -= int64(next - s.Offset)
-	q.got.More = q.got.More || next < s.Queue.End() && !s.LeftToOther
+	q.got.More = q.got.More || next < s.Queue.StableEnd() && !s.LeftToOther
 }
 
 // warmFIFO does what popFIFO cannot do in a pass, for one queue. done is false if the request is not concerned.
@@ -138,7 +138,7 @@ func (p *Pass) findColdFIFO(r *Request) (work func(context.Context) error, err e
 
 // readCold reads the next messages of a queue from the disk, and appends them to their message groups.
 func (p *Pass) readCold(ctx context.Context, s *keyScan, end message.QueueOffset, c *entry.PopFIFO) error {
-	found, err := p.store.EntriesIn(p.picker.Permit, s.Queue, s.Offset, make([]queue.Entry, s.Want(p.tx.Config)))
+	found, err := p.store.RawEntriesIn(p.picker.Permit, s.Queue, s.Offset, make([]queue.Entry, s.Want(p.tx.Config)))
 	if err != nil {
 		return err
 	}

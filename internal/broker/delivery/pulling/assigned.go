@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
@@ -26,6 +28,7 @@ var noGroup = &group.Group{Group: entry.DefaultGroup(string(NoGroup))}
 // QueueOffset is a commit in a queue of a topic.
 type QueueOffset struct {
 	Topic       string
+	TopicID     uint64 `cbor:",omitempty"` // if it is not 0, the commit is only for that topic of the name
 	Queue       int32
 	Offset      message.QueueOffset
 	Metadata    string `cbor:",omitempty"`
@@ -52,6 +55,8 @@ type SetRequest struct {
 	Offsets []QueueOffset
 	// ByMember refuses an offset whose queue was reset since [Service.EndResets]. Otherwise the offset replaces that reset.
 	ByMember bool
+	// DryRun only checks the offsets, and makes their group. A transaction stores them later, by [Service.ApplyOffsets].
+	DryRun bool `cbor:",omitempty"`
 }
 
 var (
@@ -82,7 +87,7 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 			}
 		}
 	}
-	if plan.replaces && !isCurrent() {
+	if plan.replaces && !r.DryRun && !isCurrent() {
 		return nil, errOutdated
 	}
 	p, refusals := s.begin(), make([]*refusal.Error, len(r.Offsets))
@@ -95,12 +100,36 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 	return refusals, p.tx.Commit(ctx)
 }
 
+// ApplyOffsets stores the offsets of a committed transaction in one synced entry with the command that ends it. Rights and limits were
+// checked by a dry run. It leaves out the offsets of deleted topics, and those that were reset, whose groups it returns.
+func (s *Service) ApplyOffsets(ctx context.Context, requests []SetRequest, end entry.Command) (reset []string, _ error) {
+	server := &clients.Caller{Identity: admission.ServerIdentity()}
+	for _, r := range requests { // a group may have expired since; one that cannot be made again still gets its offsets
+		err := s.registry.EnsureGroupsWith(ctx, []string{r.Group}, map[string]string{entry.AttributeExpires: "true"})
+		if err != nil && (ctx.Err() != nil || store.AffectsShard(err)) {
+			return nil, err
+		}
+	}
+	p := s.begin()
+	for k := range requests {
+		for i := range requests[k].Offsets {
+			if err := p.setOffset(server, &requests[k], &commitPlan{decided: true}, i); errors.Is(err, errWasReset) {
+				reset = append(reset, requests[k].Group)
+			}
+		}
+	}
+	p.tx.Batch.Command(end)
+	p.tx.Durable, p.tx.Batch.Sync = true, true
+	return slices.Compact(reset), p.tx.Commit(ctx)
+}
+
 // commitPlan is what is known about a request before anything that may block.
 type commitPlan struct {
 	before    []message.QueueOffset // the offsets that the request would replace
 	replaces  bool                  // a commit differs from the stored one, and is not higher
 	states    bool                  // a commit says more than the group's offset can
 	olderNode error                 // why such a commit cannot be stored
+	decided   bool                  // the offsets are those of a committed transaction, so no limit may refuse them
 }
 
 func (s *Service) planCommits(r *SetRequest) commitPlan {
@@ -123,8 +152,9 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, plan *commitPlan, i i
 	if err := p.tx.Admit(&c.Identity, admission.Commit, admission.Consumption(o.group, o.topic)); err != nil {
 		return err
 	}
-	q := p.tx.Find([]byte(o.topic)).Queue(o.queue)
-	if q == nil {
+	topic := p.tx.Find([]byte(o.topic))
+	q := topic.Queue(o.queue)
+	if id := r.Offsets[i].TopicID; q == nil || id != 0 && id != topic.Config.ID {
 		return refusal.New(refusal.TopicNotFound, "shard %s has no queue %d of topic %s", p.tx.Config.Name, o.queue, o.topic)
 	}
 	if plan.olderNode != nil {
@@ -134,7 +164,7 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, plan *commitPlan, i i
 	at, pending := t.At(o.queue), t.Pending(o.queue)
 	stored, exists := t.Stated(o.queue)
 	err := cmp.Or(p.checkRange(o, q, want.Offset, plan), p.checkMetadata(&want, &stored), p.store.CheckSubscription(o.group, o.topic))
-	if err != nil {
+	if err != nil && !plan.decided {
 		return err
 	}
 	to := entry.QueueAt{Queue: o.queue, Offset: max(want.Offset, offset.None)}
@@ -148,7 +178,8 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, plan *commitPlan, i i
 	switch {
 	case r.ByMember && (pending || p.store.Resetting(o.group, o.topic)):
 		return errWasReset
-	case to.Offset < at && at != plan.before[i], stated != nil && !plan.states: // the latter if the topic was made again meanwhile
+	case r.DryRun:
+	case !plan.decided && (to.Offset < at && at != plan.before[i] || stated != nil && !plan.states): // the latter if the topic was made again meanwhile
 		return errOutdated
 	case pending || to.Offset < at:
 		p.replaceOffset(o, to.Offset, c.Actor(), stated)

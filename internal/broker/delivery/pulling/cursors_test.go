@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/match"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
@@ -61,7 +62,9 @@ func TestAHeldPullDoesNotUndoTheDeliveriesOfAnotherPull(t *testing.T) {
 	member := func(r *reading, name string, first bool) *pull {
 		h := &share{Subgroup: clients.Subgroup{Name: name, Members: 1}, filter: all, first: first}
 		r.shares = append(r.shares, h)
-		return &pull{reading: r, share: h, dest: &store.Topic{Config: &topic.Topic{}}}
+		q := &pull{reading: r, share: h, dest: &store.Topic{Config: &topic.Topic{}}}
+		q.Queue = new(queue.Queue)
+		return q
 	}
 	begin := func(q *pull) {
 		q.cursor = q.reading.join(&clients.Client{ID: q.share.Name}, q.share.Name)

@@ -40,6 +40,7 @@ type Request struct {
 	Lite           bool // it comes from Java's DefaultLitePullConsumer
 	Groupless      bool `cbor:"-"` // Group is NoGroup
 	MaxBytes       int  `cbor:"-"` // lowers max-pull-bytes, if it is positive
+	Uncommitted    bool `cbor:"-"` // see [match.Scan]
 
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
 	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.RecordOffsetUse]
@@ -180,7 +181,7 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
 	q.admitted, q.barriers, q.wanted = admitted, p.store.Gates.Barriers, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
-	q.MaxBytes = r.MaxBytes
+	q.MaxBytes, q.Uncommitted = r.MaxBytes, r.Uncommitted
 	if r.Groupless {
 		return nil
 	}
@@ -233,7 +234,7 @@ func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error
 // bounds returns a result with the bounds of the queue and no messages.
 func (q *pull) bounds() Result {
 	return Result{
-		Asked: q.asked, Next: q.Offset, Min: q.Queue.Min(), Max: q.Queue.End(),
+		Asked: q.asked, Next: q.Offset, Min: q.Queue.Min(), Max: q.Queue.End(), Stable: q.Queue.StableEnd(),
 		TopicSysFlag: q.dest.Config.SysFlag, GroupSysFlag: q.group.SysFlag,
 	}
 }
@@ -265,11 +266,11 @@ func (q *pull) hasMessages(res *Result) bool {
 	case res.Max == 0:
 		res.Status, res.Next = NoMessageInQueue, 0
 	case q.Offset < res.Min:
-		res.Status, res.Next = OffsetTooSmall, res.Min
-	case q.Offset == res.Max:
-		res.Status = OffsetOverflowOne
+		res.Status, res.Next, res.Aborted = OffsetTooSmall, res.Min, q.Queue.Isolation().CountAborted(q.Offset, res.Min)
 	case q.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
+	case q.Offset == res.Max, !q.Uncommitted && q.Offset >= res.Stable:
+		res.Status = OffsetOverflowOne
 	default:
 		return q.passesGates(res)
 	}

@@ -29,9 +29,11 @@ type Result struct {
 	Status       Status
 	Asked, Next  message.QueueOffset // where the pull began, and where the next one is to
 	Min, Max     message.QueueOffset
+	Stable       message.QueueOffset // see [queue.Queue.StableEnd]
 	TopicSysFlag int32
 	GroupSysFlag int32
-	Count        int // of records
+	Count        int   // of records
+	Aborted      int64 // offsets between Asked and Next that belong to aborted transactions
 }
 
 // Idle reports whether the pull is at the end of its queue, so that it should wait.
@@ -63,6 +65,7 @@ func (a *Pulled) picked(next message.QueueOffset) {
 		q.reader.setNext(next)
 		q.cursor.advance(next)
 	}
+	a.Aborted = a.pull.Queue.Isolation().CountAborted(a.Asked, next)
 	switch a.Next, a.Count = next, len(a.pass.picker.Entries); {
 	case a.pull.LeftToOther && next == a.pull.Offset:
 		a.Status = OffsetOverflowOne

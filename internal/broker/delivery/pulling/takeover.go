@@ -73,7 +73,7 @@ func (s *Service) recordUncleanStop(ctx context.Context) message.Position {
 	if ends := s.unclean.ends; ends != nil {
 		for topic, w := range s.windows {
 			var first [1]queue.Entry
-			if found, err := s.store.Entries(w.Queue, max(ends[topic][w.Queue.ID()], w.Low), first[:]); err == nil && len(found) > 0 {
+			if found, err := s.store.RawEntries(w.Queue, max(ends[topic][w.Queue.ID()], w.Low), first[:]); err == nil && len(found) > 0 {
 				lost = min(lost, found[0].Position)
 			}
 		}

@@ -85,7 +85,7 @@ func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pu
 	}
 	switch {
 	case err != nil, a.Status != OffsetOverflowOne && a.Status != NoMatchedMessage && a.Status != NoMessageInQueue:
-	case a.Status == NoMatchedMessage && a.Next < a.Max: // there is more, and nothing would wake it: the client comes again at once
+	case a.Status == NoMatchedMessage && a.Next < a.Stable: // there is more, and nothing would wake it: the client comes again at once
 	case q.skippedConsumed: // the client has to commit behind that message soon, or a new leader would deliver it again
 		a.Status = NoMatchedMessage
 	case !due: // nothing for it yet; what was looked at need not be looked at again

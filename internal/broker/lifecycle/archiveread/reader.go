@@ -77,6 +77,9 @@ func (r *Reader) Entries(permit *diskbudget.Permit, topic string, id int32, from
 		for ; n < len(dst) && len(list) > 0 && (n == 0 || list[0].Offset == from); n, list = n+1, list[1:] {
 			m := &list[0]
 			dst[n], from = queue.Entry{Position: m.Position, Offset: m.Offset, Tag: m.Tag, Size: int32(len(m.Record))}, m.Offset+1
+			if m.Aborted {
+				dst[n].Size = 0
+			}
 		}
 		if n == before || permit == nil || !r.needsMoreEntries(dst[:n]) {
 			break

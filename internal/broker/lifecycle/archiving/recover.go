@@ -255,7 +255,7 @@ func (s *Service) continues(q *queue.Queue, end message.QueueOffset, last messag
 	if end <= q.Indexed() {
 		return true, nil
 	}
-	found, err := s.store.Entries(q, end-1, make([]queue.Entry, 1))
+	found, err := s.store.RawEntries(q, end-1, make([]queue.Entry, 1))
 	return len(found) == 0 || found[0].Offset >= end || found[0].Position <= last, err
 }
 

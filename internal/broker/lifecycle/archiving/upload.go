@@ -77,7 +77,7 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 		return false, nil
 	}
 	moment := u.store.Ages.Look()
-	ages, first := moment.OfSegments(segments), nowhere
+	ages, first, waits := moment.OfSegments(segments), nowhere, false
 	for i, topic := range topics {
 		b, err := u.backlogOf(topic)
 		if err == nil && i >= early && b.first() >= now.wanted {
@@ -92,8 +92,10 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 		case b.series == nil: // from now on, even a leader without the setting keeps the topic's messages
 			more, err = true, u.store.Do(ctx, &entry.PlanObject{Topic: topic})
 		case b.first() >= closed:
+		case b.first() >= b.firstOpen: // objects are in the order of the log, so all queues wait for the transaction
+			waits = true
 		case b.first() < max(now.wanted, segments[0].Start) || b.bytes() >= object.FullBytes || ages[segmentOf(segments, b.first())] >= u.collectFor().Milliseconds():
-			more, err = true, u.build(ctx, b, closed)
+			more, err = true, u.build(ctx, b, min(closed, b.firstOpen))
 		}
 		if err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("topic %s: %w", topic, err))
@@ -106,7 +108,7 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 	if failed == nil && u.store.Config().Archive == nil {
 		failed = config.ErrNoArchive
 	}
-	if !more && failed == nil {
+	if !more && !waits && failed == nil {
 		u.idle = now
 	}
 	return more, failed
@@ -196,7 +198,11 @@ func (u *uploader) addRecords(permit *diskbudget.Permit, w *object.Writer, q *qu
 		if err != nil {
 			return fmt.Errorf("the disk has damaged the message at position %d, see metaq doctor: %w", e.Position, err)
 		}
-		w.Add(rest[:n], &r)
+		if q.Isolation().IsAborted(e.Offset) {
+			w.AddAborted(&r)
+		} else {
+			w.Add(rest[:n], &r)
+		}
 		rest = rest[n:]
 	}
 	return nil

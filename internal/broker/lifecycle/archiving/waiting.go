@@ -1,6 +1,7 @@
 package archiving
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -67,47 +68,60 @@ func (s *Service) outlastingTopics() []string {
 
 // backlog is the messages of a topic that the log has and the archive lacks.
 type backlog struct {
-	topic   string
-	series  *archive.Series // nil if the topic has none yet
-	cursors []cursor        // of the queues that have such messages
+	topic     string
+	series    *archive.Series  // nil if the topic has none yet
+	cursors   []cursor         // of the queues that have such messages
+	firstOpen message.Position // of the first message in an open transaction, or nowhere
 
 	retained bool // the disks have its messages also without their segments, until the archive has caught up
 }
 
 // cursor reads the index of a queue.
 type cursor struct {
-	queue     *queue.Queue
-	next, end message.QueueOffset
-	entries   []queue.Entry // before next, and not taken yet
+	queue             *queue.Queue
+	next, stable, end message.QueueOffset
+	entries           []queue.Entry // before next, and not taken yet
 }
 
 // backlogOf finds where the queues of a topic go on.
 func (s *Service) backlogOf(topic string) (*backlog, error) {
 	st := s.store
 	st.Shard.RLock()
-	b, start := &backlog{topic: topic, series: st.Archive.Of(topic)}, st.Queues.Start()
+	b, start := &backlog{topic: topic, series: st.Archive.Of(topic), firstOpen: nowhere}, st.Queues.Start()
 	if t := st.Queues.Topic([]byte(topic)); t != nil {
 		b.retained, start = t.Retained(), t.Start()
 		for _, q := range t.Queues {
 			if next := max(q.Indexed(), b.series.Queue(q.ID()).End); next < q.End() {
-				b.cursors = append(b.cursors, cursor{queue: q, next: next, end: q.End()})
+				b.cursors = append(b.cursors, cursor{queue: q, next: next, stable: max(next, q.StableEnd()), end: q.End()})
 			}
 		}
 	}
 	st.Shard.RUnlock()
 	for i := range b.cursors {
-		if err := b.cursors[i].fill(st, start, 1); err != nil {
+		if err := cmp.Or(b.cursors[i].fill(st, start, 1), b.findOpen(st, &b.cursors[i])); err != nil {
 			return nil, err
 		}
 	}
 	return b, nil
 }
 
+// findOpen lowers firstOpen to the open transactions of a queue.
+func (b *backlog) findOpen(st *store.Store, c *cursor) error {
+	if c.stable == c.end {
+		return nil
+	}
+	found, err := st.RawEntries(c.queue, c.stable, make([]queue.Entry, 1))
+	if len(found) > 0 {
+		b.firstOpen = min(b.firstOpen, found[0].Position)
+	}
+	return err
+}
+
 // fill reads about n entries, unless there are some. It leaves out lost messages, and those before a position.
 func (c *cursor) fill(st *store.Store, start message.Position, n int) error {
 	for ; len(c.entries) == 0 && c.next < c.end; n = max(n, indexStep) {
 		c.next = max(c.next, c.queue.Indexed())
-		found, err := st.Entries(c.queue, c.next, make([]queue.Entry, n))
+		found, err := st.RawEntries(c.queue, c.next, make([]queue.Entry, n))
 		if err != nil {
 			return err
 		}

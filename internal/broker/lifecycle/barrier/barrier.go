@@ -179,7 +179,8 @@ func (s *Service) Finished(q Question, ends Offsets) bool {
 		queue := queues.Queues[id]
 		end = s.beforeLaterBarriers(q, id, min(end, queue.End()))
 		oldest, _ := s.pops.Oldest(q.Group, q.Topic, id)
-		if max(s.store.Offsets.Of(group, name).At(id), queue.Min()) < end || oldest < end || s.pops.FIFO(group, name, id).WaitingBetween(0, end) > 0 {
+		next := queue.Isolation().SkipAborted(max(s.store.Offsets.Of(group, name).At(id), queue.Min()))
+		if next < end || oldest < end || s.pops.FIFO(group, name, id).WaitingBetween(0, end) > 0 {
 			return false
 		}
 	}

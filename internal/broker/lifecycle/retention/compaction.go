@@ -21,7 +21,7 @@ import (
 
 // A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS). The leader finds the superseded
 // messages, and removes them from their queues with a log entry (entry.Compact). Messages younger than the topic's compaction lag are kept,
-// so a consumer that keeps up sees every message.
+// so a consumer that keeps up sees every message. A run stops at the first open transaction, and removes aborted messages.
 
 const (
 	// smallQueueMessages is the queue length up to which a single new message triggers compaction. A longer queue must first grow by half,
@@ -125,13 +125,13 @@ type compaction struct {
 func (c *compaction) plan(ages *clock.Moment, times CompactionTimes) (end message.QueueOffset, due bool, err error) {
 	c.service.store.Shard.RLock()
 	before, left := c.Queue.CompactedTo()
-	waiting := c.Queue.Tombstones()
+	waiting, stable := c.Queue.Tombstones(), c.Queue.StableEnd()
 	c.service.store.Shard.RUnlock()
 	c.command.Before, c.startsTombstoneTimer = max(before, c.Low), waiting.Before == 0
 	if end, err = c.Young(ages, times.Lag); err != nil {
 		return 0, false, err
 	}
-	end = max(end, c.command.Before)
+	end = max(min(end, stable), c.command.Before)
 	fresh := int64(end - c.command.Before)
 	due = fresh > 0 && (left <= smallQueueMessages || fresh >= left/2)
 	if age := time.Duration(ages.Of(waiting.Position, waiting.Time)) * time.Millisecond; !c.startsTombstoneTimer && age > times.Tombstone {
@@ -153,7 +153,7 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	before := c.command.Before
 	c.keys = map[keyHash]message.QueueOffset{}
 	err := c.each(ctx, before, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
-		if k, ok := keysOf(r); ok {
+		if k, ok := keysOf(r); ok && !c.Queue.Isolation().IsAborted(e.Offset) {
 			c.keys[k] = e.Offset
 		}
 		if len(c.keys) == compactionKeys {
@@ -167,7 +167,7 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	err = c.each(ctx, c.Low, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
 		k, ok := keysOf(r)
 		newest, again := c.keys[k]
-		if ok && (again && newest > e.Offset || deletesKey(r) && e.Offset < c.expired) {
+		if ok && (again && newest > e.Offset || deletesKey(r) && e.Offset < c.expired) || c.Queue.Isolation().IsAborted(e.Offset) {
 			c.command.Gone = append(c.command.Gone, entry.Superseded{Offset: e.Offset, Position: e.Position})
 			if len(c.command.Gone) == compactionBatch {
 				err = c.commit(ctx)
@@ -216,7 +216,7 @@ func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f f
 	var buffer [256]queue.Entry
 	var raw []byte
 	for from < to {
-		found, err := c.service.store.Entries(c.Queue, from, buffer[:])
+		found, err := c.service.store.RawEntries(c.Queue, from, buffer[:])
 		if err != nil || len(found) == 0 {
 			return err
 		}

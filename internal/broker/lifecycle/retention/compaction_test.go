@@ -45,7 +45,7 @@ func TestCompactionSparesATopicThatWasMadeAgain(t *testing.T) {
 	b.store.Shard.RUnlock()
 	require.Zero(t, before)
 	var found [4]queue.Entry
-	left, err := b.store.Entries(now.Queue, 0, found[:])
+	left, err := b.store.RawEntries(now.Queue, 0, found[:])
 	require.NoError(t, err)
 	require.Len(t, left, 3)
 	require.Equal(t, message.QueueOffset(2), left[2].Offset)

@@ -112,7 +112,7 @@ func (r *rig) read(topic string, id int32) map[message.QueueOffset]string {
 	require.True(r.t, ok)
 	bodies := map[message.QueueOffset]string{}
 	for from := w.Low; from < w.High; {
-		found, err := r.store.Entries(w.Queue, from, make([]queue.Entry, 50))
+		found, err := r.store.RawEntries(w.Queue, from, make([]queue.Entry, 50))
 		require.NoError(r.t, err)
 		if len(found) == 0 {
 			break

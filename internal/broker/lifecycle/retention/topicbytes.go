@@ -83,7 +83,7 @@ func (s *Service) sampleSizes(topic string, queues int, from message.Position, t
 		next, err := w.Since(from)
 		for inside := true; inside && err == nil && next < w.High; {
 			var found []queue.Entry
-			found, err = s.store.Entries(w.Queue, next, block)
+			found, err = s.store.RawEntries(w.Queue, next, block)
 			for _, e := range found {
 				if inside = e.Position < to.at; inside && e.Position >= from {
 					sums[(e.Position-from)/step] += int64(e.Size)

@@ -60,8 +60,8 @@ func (e *Event) ShownName() string {
 
 // Kinds lists the kinds of what can be changed.
 var Kinds = []string{
-	"alarm", "alarm-rule", "application", "branch", "cluster", "environment", "group", "key", "kv", "node", "producer", "receiver", "route", "rule",
-	"setting", "shard", "silence", "timer", "token", "topic", "transaction", "user",
+	"alarm", "alarm-rule", "application", "branch", "cluster", "environment", "group", "kafka-transaction", "key", "kv", "node", "producer", "receiver",
+	"route", "rule", "setting", "shard", "silence", "timer", "token", "topic", "transaction", "user",
 }
 
 // Query selects events; an empty field matches all.

@@ -110,7 +110,7 @@ func (a *ages) readPosition(p queueLocation) (message.Position, bool) {
 		return 0, false
 	}
 	var e [1]queue.Entry
-	found, err := a.store.Entries(p.queue, p.offset, e[:])
+	found, err := a.store.RawEntries(p.queue, p.offset, e[:])
 	return e[0].Position, err == nil && len(found) > 0 && e[0].Size > 0
 }
 

@@ -21,7 +21,7 @@ func (c *census) appendMemberLags(list []sample.MemberLag, g *sample.Group) []sa
 			lag, b := sample.MemberLag{Group: g.Name, Topic: topic, Member: m.Client.ID}, c.Pulling.Broadcaster(g.Name, topic, m.Client.ID, m.Client)
 			for _, q := range t.Queues[:min(len(t.Queues), int(config.ReadQueues))] {
 				if at := b.In(q).Consumed; at != offset.None {
-					lag.Lag += int64(q.End() - max(at, q.Min()))
+					lag.Lag += q.Count(max(at, q.Min()))
 				}
 			}
 			list = append(list, lag)

@@ -91,7 +91,7 @@ func (c *census) readTopics(r *sample.Reading) {
 		for _, t := range some {
 			for _, q := range t.queues.Queues {
 				t.In += int64(q.End())
-				t.Stored += int64(q.End() - q.Min())
+				t.Stored += q.Count(q.Min())
 				t.InBytes += q.Bytes()
 			}
 			r.Topics = append(r.Topics, t.Topic)
@@ -239,7 +239,7 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 		if at != offset.None {
 			s.Lost, s.Done = s.Lost+lost, s.Done+int64(at)
 		}
-		at = max(at, q.Min())
+		at = q.Isolation().SkipAborted(max(at, q.Min()))
 		if stored == 0 {
 			continue
 		}
@@ -248,7 +248,7 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 			pulled = min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
 		}
 		s.Lag += stored
-		s.InFlight += int64(pulled - at)
+		s.InFlight += int64(pulled-at) - q.Isolation().CountAborted(at, pulled)
 		if pulled > at {
 			c.ages.lag.consider(q, at)
 			c.stalls.record(stallKey{group, s.Topic, q.ID()}, int64(at))
@@ -258,7 +258,7 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 				c.stalls.record(stallKey{group, s.Topic, q.ID()}, int64(first))
 			}
 		}
-		if pulled < q.End() {
+		if pulled = q.Isolation().SkipAborted(pulled); pulled < q.End() {
 			c.ages.ready.consider(q, pulled)
 		}
 	}

@@ -74,7 +74,7 @@ func (c *census) newest(topic string, set letters.Set) (d sample.DeadLetter) {
 		if !ok {
 			continue
 		}
-		found, err := c.Store.Entries(q.Queue, last, make([]queue.Entry, 1))
+		found, err := c.Store.RawEntries(q.Queue, last, make([]queue.Entry, 1))
 		if err != nil || len(found) == 0 {
 			continue
 		}

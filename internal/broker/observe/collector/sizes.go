@@ -164,7 +164,7 @@ func (z *sizes) sum(q *queue.Queue, from, to message.QueueOffset, limit int) (by
 		z.entries = make([]queue.Entry, readStep)
 	}
 	for from < to && n < limit {
-		entries, err := z.store.Entries(q, from, z.entries[:min(int(to-from), limit-n)])
+		entries, err := z.store.RawEntries(q, from, z.entries[:min(int(to-from), limit-n)])
 		if err != nil || len(entries) == 0 {
 			return bytes, n, err == nil && q.Sparse()
 		}

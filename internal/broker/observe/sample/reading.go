@@ -52,6 +52,7 @@ type Replica struct {
 	TransactionGroup             string // the producer group of the oldest
 	Branches                     int64  // of XA
 	BranchAge                    time.Duration
+	KafkaTransactions            KafkaTransactions
 
 	InRate, OutRate, InByteRate, OutByteRate float64
 	RefusedRate                              float64 // of sends
@@ -220,4 +221,11 @@ func (r *Reading) SetRates(before *Reading) {
 			}
 		})
 	})
+}
+
+// KafkaTransactions describes the open transactions of Kafka's producers that have messages in a shard.
+type KafkaTransactions struct {
+	Open   int64
+	Age    time.Duration // of the oldest message in them
+	Oldest string        // the transactional ID of that message
 }

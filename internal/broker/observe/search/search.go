@@ -203,7 +203,7 @@ func (s *Service) findTagIn(ctx context.Context, permit *diskbudget.Permit, q *Q
 			return nil, err
 		}
 		for _, e := range slices.Backward(block) {
-			if e.Tag != tag {
+			if e.Tag != tag || e.Size == 0 {
 				continue
 			}
 			r, err := s.store.Record(e)

@@ -129,6 +129,15 @@ func (s *Store) version(put *entry.PutRecord) uint64 {
 
 // WriteAll stores any number of changes in order, in as many entries as they need. After an error the first ones may be stored.
 func (s *Store) WriteAll(ctx context.Context, changes ...Change) error {
+	return s.writeAll(ctx, false, changes)
+}
+
+// WriteAllSynced is WriteAll for changes that have to survive a power cut with async durability too.
+func (s *Store) WriteAllSynced(ctx context.Context, changes ...Change) error {
+	return s.writeAll(ctx, true, changes)
+}
+
+func (s *Store) writeAll(ctx context.Context, sync bool, changes []Change) error {
 	from, size := 0, 0
 	for i, c := range changes {
 		if size += c.size(); size > MaxBytes {
@@ -138,7 +147,7 @@ func (s *Store) WriteAll(ctx context.Context, changes ...Change) error {
 			from, size = i, c.size()
 		}
 	}
-	return s.Write(ctx, changes[from:]...)
+	return s.write(ctx, sync, changes[from:])
 }
 
 // Follow raises the format of a replica's folder as records arrive from the leader, until ctx ends.

@@ -46,7 +46,7 @@ func (s *Store) Lag(group, topic string) (n, lost int64, ok bool) {
 }
 
 // Behind counts the messages of a queue from a group's offset on: those that are stored, and those that retention has deleted. A group without
-// an offset has lost none. REQUIRES: the state lock, shared.
+// an offset has lost none. Aborted messages count for neither. REQUIRES: the state lock, shared.
 func (s *Store) Behind(q *queue.Queue, at message.QueueOffset) (stored, lost int64) {
 	from := max(at, q.Min())
 	var gaps int64
@@ -54,9 +54,9 @@ func (s *Store) Behind(q *queue.Queue, at message.QueueOffset) (stored, lost int
 		gaps = s.Archive.Of(q.Topic().Name).Missing(q.ID(), archive.Range{From: from, End: q.Indexed()})
 	}
 	if at >= 0 {
-		lost = int64(from-at) + gaps
+		lost = int64(from-at) - q.Isolation().CountAborted(at, from) + gaps
 	}
-	return max(int64(q.End()-from)-gaps, 0), lost
+	return max(q.Count(from)-gaps, 0), lost
 }
 
 // TopicsOf lists the topics in which a group has offsets.

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/object"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -102,8 +103,16 @@ func (s *Store) Record(e queue.Entry) (message.Record, error) {
 }
 
 // RecordAt reads the record that begins at a position, as clients name it; a
-// position that is not one is an error.
+// position that is not one is an error. So is that of a message which no consumer may get because of a transaction.
 func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
+	raw, r, err := s.rawRecordAt(pos)
+	if err == nil && (s.Transactions.Hides(&r) || object.IsPlaceholder(&r)) {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "the message at the offset %d is aborted, or waits for the end of a transaction", pos)
+	}
+	return raw, r, err
+}
+
+func (s *Store) rawRecordAt(pos message.Position) ([]byte, message.Record, error) {
 	log := s.Shard.Log()
 	if pos < log.Start() && pos >= 0 {
 		var r message.Record
@@ -147,13 +156,21 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 // maxRecord is more than any record has: a frame of the classic protocol is not longer.
 const maxRecord = 32 << 20
 
-// Entries reads index entries from memory, the store or the archive: some of those from an offset on, or none if there is none.
+// Entries is RawEntries for messages that a client may get: see [queue.Queue.Committed].
 func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
-	return s.EntriesIn(nil, in, from, dst)
+	found, err := s.RawEntries(in, from, dst)
+	found, _ = in.Committed(found)
+	return found, err
 }
 
-// EntriesIn is like Entries, for a reader that has a disk read permit.
-func (s *Store) EntriesIn(permit *diskbudget.Permit, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+// RawEntries reads index entries from memory, the store or the archive: some of those from an offset on, or none if there is none.
+// They include the messages of open and aborted transactions.
+func (s *Store) RawEntries(in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+	return s.RawEntriesIn(nil, in, from, dst)
+}
+
+// RawEntriesIn is like RawEntries, for a reader that has a disk read permit.
+func (s *Store) RawEntriesIn(permit *diskbudget.Permit, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
 	for {
 		s.Shard.RLock()
 		n, err := in.Read(from, dst)

@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/producertxn"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/record"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
@@ -55,28 +56,30 @@ type Options struct {
 
 // Store is a shard with the views that every feature reads. They are read under the shard's state lock, which a Tx holds.
 type Store struct {
-	Shard    *shard.Shard
-	Topics   *topic.View
-	Groups   *group.View
-	Queues   *queue.View
-	Offsets  *offset.View
-	Records  *record.View
-	Archive  *archive.View
-	Archived *archiveread.Reader
-	Journal  Journal
-	Clock    *clock.Clock
-	Ages     *clock.Ages
-	Log      *slog.Logger
-	Budget   *diskbudget.Budget
-	Gates    readgate.Set
-	Limiter  func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
-	Denials  admission.Denials
-	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
+	Shard        *shard.Shard
+	Topics       *topic.View
+	Groups       *group.View
+	Queues       *queue.View
+	Offsets      *offset.View
+	Records      *record.View
+	Archive      *archive.View
+	Archived     *archiveread.Reader
+	Transactions *producertxn.View
+	Journal      Journal
+	Clock        *clock.Clock
+	Ages         *clock.Ages
+	Log          *slog.Logger
+	Budget       *diskbudget.Budget
+	Gates        readgate.Set
+	Limiter      func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
+	Denials      admission.Denials
+	Refusing     atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 	// RefusingRetained is the same for the topics that have a share in retained-max-use.
 	RefusingRetained atomic.Pointer[refusal.Error]
 
 	opts                 Options
 	conf                 atomic.Pointer[config.Config]
+	opened               atomic.Pointer[shard.Shard] // Shard, once the views are linked
 	raised               folderFormat
 	lastPolicy           atomic.Pointer[cachedPolicy]
 	commitsMayHaveFailed atomic.Bool // commits that were announced may have failed
@@ -98,9 +101,10 @@ func Open(o Options) (*Store, commitlog.Recovery, error) {
 		s.Budget = diskbudget.New(diskbudget.Options{})
 	}
 	s.Configure(o.Config)
+	s.Transactions = NewTransactions(s.Queues, s.logStart)
 	so := o.Shard
 	so.Now, so.Queues, so.Folded = s.Clock.Now, s.Queues, s.folded
-	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records, s.Archive, &s.Journal}, so.Views, []shard.View{s.Queues.Records()})
+	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records, s.Archive, s.Transactions, &s.Journal}, so.Views, []shard.View{s.Queues.Records()})
 	s.Archive.Changed = s.linkArchive
 	sh, rec, err := shard.Open(so)
 	if err != nil {
@@ -113,6 +117,8 @@ func Open(o Options) (*Store, commitlog.Recovery, error) {
 	for _, series := range s.Archive.All() {
 		s.linkArchive(series)
 	}
+	s.Transactions.LinkAll()
+	s.opened.Store(sh)
 	return s, rec, nil
 }
 

@@ -40,7 +40,7 @@ func (r *timeReader) Entries(from message.QueueOffset, dst []queue.Entry) ([]que
 	if err := cmp.Or(context.Cause(r.ctx), r.store.AwaitServerPermit(r.ctx)); err != nil {
 		return nil, err
 	}
-	return r.store.Entries(r.queue, from, dst)
+	return r.store.RawEntries(r.queue, from, dst)
 }
 
 // Times reads only the beginning of a record, which may have megabytes.

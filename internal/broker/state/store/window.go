@@ -38,7 +38,7 @@ var errNoEntry = refusal.New(refusal.NoMessage, "no message is there any more")
 // entry reads one index entry, from memory or the store: where there is none, the next one.
 func (w *Window) entry(off message.QueueOffset) (queue.Entry, error) {
 	var e [1]queue.Entry
-	found, err := w.s.Entries(w.Queue, off, e[:])
+	found, err := w.s.RawEntries(w.Queue, off, e[:])
 	if err == nil && len(found) == 0 {
 		err = errNoEntry
 	}

@@ -59,7 +59,7 @@ func (s *Service) differenceAt(q *queue.Queue, want *message.Record) (string, er
 	if want.QueueOffset < q.Min() {
 		return "retention has deleted its copy", nil
 	}
-	entries, err := s.Store.Entries(q, want.QueueOffset, make([]queue.Entry, 1))
+	entries, err := s.Store.RawEntries(q, want.QueueOffset, make([]queue.Entry, 1))
 	switch {
 	case err != nil:
 		return "", err

@@ -21,7 +21,6 @@ var (
 	ErrTooLarge    = errors.New("the batch is too large")
 	ErrFormat      = errors.New("the batch has a message format from before Kafka 0.11")
 	ErrCompression = errors.New("the batch has an unknown compression")
-	ErrTransaction = errors.New("the batch is part of a transaction")
 )
 
 // HeadBytes is the size of a batch without its records.
@@ -29,17 +28,19 @@ const HeadBytes = 61
 
 // The layout of a batch, in bytes from its start.
 const (
-	lengthAt   = 8
-	lengthEnd  = 12 // the length counts from here
-	magicAt    = 16
-	crcAt      = 17
-	crcEnd     = 21 // the checksum covers all from here
-	producerAt = 43
+	lengthAt     = 8
+	lengthEnd    = 12 // the length counts from here
+	magicAt      = 16
+	crcAt        = 17
+	crcEnd       = 21 // the checksum covers all from here
+	attributesAt = 21
+	producerAt   = 43
 
 	magic = 2
 
-	compressionMask = 0x07
-	transactionMask = 0x30 // transactional, or a control batch
+	compressionMask   = 0x07
+	transactionalFlag = 0x10
+	controlFlag       = 0x20
 
 	memberHeadBytes = 22 // see message.AppendBatchMember
 	minRecordBytes  = 7
@@ -63,9 +64,10 @@ type Decoded struct {
 
 // Numbering identifies the batch of an idempotent producer.
 type Numbering struct {
-	Producer int64 // negative: the producer is not idempotent
-	Epoch    int16
-	Sequence int32
+	Producer      int64 // negative: the producer is not idempotent
+	Epoch         int16
+	Sequence      int32
+	Transactional bool
 }
 
 // NumberingOf reads the producer's numbering from the header of a batch, without checking the batch.
@@ -74,7 +76,7 @@ func NumberingOf(raw []byte) Numbering {
 		return Numbering{Producer: -1}
 	}
 	be, b := binary.BigEndian, raw[producerAt:]
-	return Numbering{int64(be.Uint64(b)), int16(be.Uint16(b[8:])), int32(be.Uint32(b[10:]))}
+	return Numbering{int64(be.Uint64(b)), int16(be.Uint16(b[8:])), int32(be.Uint32(b[10:])), be.Uint16(raw[attributesAt:])&transactionalFlag != 0}
 }
 
 // Follows reports whether a batch comes after another one of the same producer and epoch.
@@ -160,8 +162,10 @@ func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 		return head, fmt.Errorf("%w: a request has exactly one batch for a partition", ErrInvalid)
 	case uint32(head.CRC) != crc32.Checksum(raw[crcEnd:], castagnoli):
 		return head, fmt.Errorf("%w: its checksum is wrong", ErrCorrupt)
-	case head.Attributes&transactionMask != 0:
-		return head, ErrTransaction
+	case head.Attributes&controlFlag != 0:
+		return head, fmt.Errorf("%w: it is a control batch, which only brokers write", ErrInvalid)
+	case head.Attributes&transactionalFlag != 0 && head.ProducerID < 0:
+		return head, fmt.Errorf("%w: it is transactional, and has no producer ID", ErrInvalid)
 	case head.NumRecords < 1 || head.LastOffsetDelta != head.NumRecords-1:
 		return head, fmt.Errorf("%w: it has %d records, and the last offset %d", ErrInvalid, head.NumRecords, head.LastOffsetDelta)
 	case head.ProducerID >= 0 && (head.FirstSequence < 0 || head.ProducerEpoch < 0):

@@ -34,6 +34,7 @@ const (
 	UnknownMemberID                    Code = 25
 	InvalidSessionTimeout              Code = 26
 	RebalanceInProgress                Code = 27
+	InvalidCommitOffsetSize            Code = 28
 	TopicAuthorizationFailed           Code = 29
 	GroupAuthorizationFailed           Code = 30
 	ClusterAuthorizationFailed         Code = 31
@@ -51,8 +52,13 @@ const (
 	PolicyViolation                    Code = 44
 	OutOfOrderSequenceNumber           Code = 45
 	InvalidProducerEpoch               Code = 47
+	InvalidTxnState                    Code = 48
+	InvalidProducerIDMapping           Code = 49
+	InvalidTransactionTimeout          Code = 50
+	ConcurrentTransactions             Code = 51
 	TransactionalIDAuthorizationFailed Code = 53
 	SecurityDisabled                   Code = 54
+	OperationNotAttempted              Code = 55
 	LogDirNotFound                     Code = 57
 	SASLAuthenticationFailed           Code = 58
 	ReassignmentInProgress             Code = 60
@@ -68,6 +74,8 @@ const (
 	NoReassignmentInProgress           Code = 85
 	GroupSubscribedToTopic             Code = 86
 	InvalidRecord                      Code = 87
+	UnstableOffsetCommit               Code = 88
+	ProducerFenced                     Code = 90
 	ResourceNotFound                   Code = 91
 	DuplicateResource                  Code = 92
 	UnknownTopicID                     Code = 100
@@ -78,6 +86,7 @@ const (
 	StaleMemberEpoch                   Code = 113
 	MismatchedEndpointType             Code = 114
 	UnsupportedEndpointType            Code = 115
+	TransactionAbortable               Code = 120
 	InvalidRegularExpression           Code = 128
 )
 

@@ -189,6 +189,8 @@ type Ref struct {
 	Partitions iter.Seq[Partition]
 	// NoEpochs says that the version of a commit is older than the consumer protocol.
 	NoEpochs bool
+	// Transactional says that a commit is part of a transaction, whose producer may not know the member.
+	Transactional bool
 }
 
 // Heartbeat keeps a member in its group.
@@ -236,7 +238,7 @@ func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
 	g := c.lock(r.Group)
-	if len(g.members) == 0 && r.Generation < 0 {
+	if r.Generation < 0 && (len(g.members) == 0 || r.Transactional && r.MemberID+r.InstanceID == "") {
 		g.unlock()
 		store(ctx, false)
 		return nil
@@ -262,7 +264,7 @@ func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.
 func (g *group) committer(r Ref) (*member, error) {
 	if g.consumers == nil {
 		m, err := g.current(r)
-		if err == nil && g.state == CompletingRebalance {
+		if err == nil && g.state == CompletingRebalance && !r.Transactional {
 			err = code.RebalanceInProgress
 		}
 		return m, err

@@ -109,6 +109,26 @@ func (r *row) startOf(b *entry.ProducerBatch) *batch {
 	return nil
 }
 
+// State describes the last batch of a producer in a queue.
+type State struct {
+	Producer     int64
+	Epoch        int32
+	LastSequence int32
+	Time         int64 // when it was stored, in ms
+}
+
+// InQueue lists the producers of a queue in no particular order.
+func (v *View) InQueue(topic string, queue int32) (list []State) {
+	for k, e := range v.rows[topic] {
+		r := rowOf(e)
+		if k.Queue == queue {
+			last := r.batches[len(r.batches)-1]
+			list = append(list, State{k.Producer, r.epoch, (last.first + last.count - 1) & math.MaxInt32, r.time})
+		}
+	}
+	return list
+}
+
 func (v *View) find(k Key) *row {
 	if e := v.rows[k.Topic][k]; e != nil {
 		return rowOf(e)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/waiters"
+	"github.com/metaqio/metaq/internal/storage/isolation"
 	"github.com/metaqio/metaq/internal/storage/kv"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -65,7 +66,8 @@ type Queue struct {
 	bytes     int64        // of the messages that this process has indexed
 	times     timeBounds
 
-	compaction *compaction // nil until the first run, so that other queues stay small
+	compaction *compaction                     // nil until the first run, so that other queues stay small
+	isolation  atomic.Pointer[isolation.Queue] // nil until the first transaction
 
 	next message.QueueOffset // belongs to the log writer: next offset to be assigned
 	term uint64              // likewise: the leadership that next is good for
@@ -105,11 +107,16 @@ func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag 
 	if !q.dirty {
 		q.markDirty()
 	}
+	q.wake()
+	return true
+}
+
+// wake has the queue's waiters notified after the fold.
+func (q *Queue) wake() {
 	if !q.woken && !q.Waiters.Empty() {
 		q.woken = true
 		q.topic.view.arrived = append(q.topic.view.arrived, q)
 	}
-	return true
 }
 
 // put adds an entry to the newest chunk.

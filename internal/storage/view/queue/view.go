@@ -223,10 +223,7 @@ func (v *View) drop(name string) {
 	for _, q := range t.Queues {
 		q.dropChunks()
 		q.recent = nil
-		if !q.woken && !q.Waiters.Empty() { // they are told that the topic is gone
-			q.woken = true
-			v.arrived = append(v.arrived, q)
-		}
+		q.wake() // the waiters are told that the topic is gone
 	}
 }
 

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/base/minheap"
@@ -18,6 +19,9 @@ const (
 	pullMessages   = 1024
 	pullSubscribes = 4 // sysFlag: the request has its subscription
 )
+
+// ErrAborted refuses a MetaQ server as the source of a queue with gaps, which the import would take for expired messages.
+var ErrAborted = errors.New("the queue has records of aborted Kafka transactions, which an import cannot copy: move a MetaQ server with `metaq backup`")
 
 // Visitor receives the messages that are read. One goroutine calls its functions, in the order of each queue.
 type Visitor struct {
@@ -87,6 +91,7 @@ func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *
 		results <- p
 		return
 	}
+	from := r.Next
 	conn.Go(b.c.request(protocol.ReqPullMessage, &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(readGroup), Topic: []byte(r.Topic), QueueId: r.ID, QueueOffset: r.Next, MaxMsgNums: int32(min(r.End-r.Next, pullMessages)),
 		SysFlag: pullSubscribes, Subscription: []byte("*"), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(b.Name), Lo: true,
@@ -99,6 +104,9 @@ func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *
 			var h protocol.PullMessageResponse
 			p.err = h.Decode(&answer.Ext)
 			p.next = h.NextBeginOffset
+			if answer.Ext.Text(protocol.FieldAborted) != "" && h.MinOffset <= from {
+				p.err = ErrAborted
+			}
 		}
 		results <- p
 	})
