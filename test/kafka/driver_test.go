@@ -27,7 +27,7 @@ import (
 //	produce   args: records
 //	consume   args: the number of partitions, which a consumer without a group assigns to itself
 //	time      args: a timestamp; the result is the offset in partition 0
-//	transact  begins to use transactions
+//	transact  args: records, "offset=N" for the scene's group in partition 0, and after each transaction "commit" or "abort"
 //	share     consumes in a share group
 //	tool      topic: the class; args: the input in hexadecimal, and the arguments; the result is the output in hexadecimal
 type call struct {

@@ -24,6 +24,7 @@ var franzOptions = map[string][]kgo.Opt{
 	"compression.type=zstd":               {kgo.ProducerBatchCompression(kgo.ZstdCompression())},
 	"partition.assignment.strategy=range": {kgo.Balancers(kgo.RangeBalancer())},
 	"group.remote.assignor=range":         {kgo.Balancers(kgo.RangeBalancer())},
+	"isolation.level=read_committed":      {kgo.FetchIsolationLevel(kgo.ReadCommitted())},
 	"group.protocol=consumer":             {kgo.ServerSideBalancer()},
 }
 
@@ -40,6 +41,8 @@ func startFranz(_ *testing.T, s *server) client {
 			return "", err
 		case "produce":
 			return "", franzProduce(ctx, cl, c)
+		case "transact":
+			return "", franzTransact(ctx, cl, c)
 		case "time":
 			found, err := kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, must(strconv.ParseInt(c.args[0], 10, 64)), c.topic)
 			return fmt.Sprint(found[c.topic][0].Offset), errors.Join(err, found.Error())
@@ -65,6 +68,8 @@ func optionsOf(c call) []kgo.Opt {
 		case "group.id":
 			options = append(options, kgo.ConsumerGroup(value),
 				kgo.OnPartitionsAssigned(report("assigned")), kgo.OnPartitionsRevoked(report("revoked")), kgo.OnPartitionsLost(report("revoked")))
+		case "transactional.id":
+			options = append(options, kgo.TransactionalID(value))
 		case "group.instance.id":
 			options = append(options, kgo.InstanceID(value))
 		default:
@@ -88,6 +93,27 @@ func franzProduce(ctx context.Context, cl *kgo.Client, c call) error {
 		records = append(records, out)
 	}
 	return cl.ProduceSync(ctx, records...).FirstErr()
+}
+
+func franzTransact(ctx context.Context, cl *kgo.Client, c call) error {
+	var records []string
+	for _, arg := range c.args {
+		if arg != "commit" && arg != "abort" {
+			records = append(records, arg)
+			continue
+		}
+		if err := cl.BeginTransaction(); err != nil {
+			return err
+		}
+		if err := franzProduce(ctx, cl, call{topic: c.topic, args: records}); err != nil {
+			return err
+		}
+		if err := cl.EndTransaction(ctx, arg == "commit"); err != nil {
+			return err
+		}
+		records = nil
+	}
+	return nil
 }
 
 func franzConsume(ctx context.Context, cl *kgo.Client, c call) error {

@@ -24,7 +24,7 @@ var oracleProperties = []string{
 // TestOracle runs package kafkaoracle against Apache Kafka.
 func TestOracle(t *testing.T) {
 	longOnly(t)
-	form := "-sequences=2000"
+	form := "-sequences=3000"
 	if *recordOracle {
 		form = "-record"
 	}

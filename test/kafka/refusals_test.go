@@ -125,26 +125,13 @@ func (s *scene) requireRefusal(pattern, verb string, settings []string, args ...
 	require.Regexp(s, pattern, err.Error())
 }
 
-func TestMissingFeatures(t *testing.T) {
+func TestShareGroupsAreRefused(t *testing.T) {
 	server := startMetaQ(t, 1, nil)
-	features := []struct {
-		name, verb, pattern string
-		settings            []string
-	}{
-		{"transactions", "transact", "MetaQ does not have Kafka's transactions", []string{"transactional.id=one"}},
-		{"share-groups", "share", "(?i)unsupported|not support|does not have", []string{"group.id=shared"}},
-	}
 	for _, k := range []kind{newJava, librdkafka} {
 		t.Run(k.name, func(t *testing.T) {
-			c := k.start(t, server)
-			for _, f := range features {
-				t.Run(f.name, func(t *testing.T) {
-					t.Parallel()
-					s := newScene(t, server, k, c)
-					s.prepare(1)
-					s.requireRefusal(f.pattern, f.verb, f.settings, "1")
-				})
-			}
+			s := newScene(t, server, k, k.start(t, server))
+			s.prepare(1)
+			s.requireRefusal("(?i)unsupported|not support|does not have", "share", []string{"group.id=shared"}, "1")
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // wave is how many records a step writes to each partition.
@@ -22,6 +23,7 @@ const wave = 50
 const (
 	nullHeader = "writing a null header"
 	nullRecord = "writing a record with a null key and a null value"
+	txnOffsets = "committing offsets in a transaction from outside the group"
 )
 
 // consumerProtocol begins the names of the scenarios with the group protocol of KIP-848. A client that lacks it has none of them.
@@ -57,15 +59,15 @@ func python(script string) func(*testing.T, *server) client {
 var (
 	newJava     = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
 	librdkafka  = kind{name: "confluent-kafka", start: python("confluent_driver.py")}
-	saramaKind  = kind{name: "sarama", start: startSarama, lacks: []string{consumerProtocol}, givesUp: true}
-	kafkaPython = kind{name: "kafka-python", start: python("kafka_python_driver.py"), lacks: []string{"cooperative", "hold-cooperative", "static", nullHeader, nullRecord, consumerProtocol}, givesUp: true}
+	saramaKind  = kind{name: "sarama", start: startSarama, lacks: []string{consumerProtocol, "transactions"}, givesUp: true}
+	kafkaPython = kind{name: "kafka-python", start: python("kafka_python_driver.py"), lacks: []string{"cooperative", "hold-cooperative", "static", nullHeader, nullRecord, consumerProtocol, "transactions"}, givesUp: true}
 	kinds       = []kind{
-		{name: "franz-go", start: startFranz, idempotent: true, findsEnd: true},
+		{name: "franz-go", start: startFranz, lacks: []string{txnOffsets}, idempotent: true, findsEnd: true},
 		newJava,
 		{name: "java-2.8", start: program(java("java-2.8", "Driver")...), lacks: []string{consumerProtocol}},
 		{name: "spring", start: program(java("spring", "SpringDriver")...), idempotent: true},
 		librdkafka,
-		{name: "kcat", start: startKcat, lacks: []string{"create", "exact", consumerProtocol}},
+		{name: "kcat", start: startKcat, lacks: []string{"create", "exact", consumerProtocol, "transactions"}},
 		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader, consumerProtocol}, assignor: "RoundRobinAssigner", findsEnd: true},
 		saramaKind,
 		kafkaPython,
@@ -83,6 +85,7 @@ var scenarios = map[string]func(*scene){
 	"zstd":             func(s *scene) { roundTrip(s, "compression.type=zstd") },
 	"exact":            exactRecords,
 	"time":             offsetsByTime,
+	"transactions":     transactions,
 	"eager":            func(s *scene) { rebalance(s, eager, 4) },
 	"cooperative":      func(s *scene) { rebalance(s, cooperative, 2) },
 	"static":           func(s *scene) { staticMembers(s, eager) },
@@ -244,6 +247,49 @@ func offsetsByTime(s *scene) {
 		got[after] = s.do("time", nil, fmt.Sprint(base+after))
 	}
 	require.Equal(s, want, got)
+}
+
+// transactions commits and aborts records with offsets. A second producer then takes the transactional ID.
+func transactions(s *scene) {
+	s.prepare(3)
+	var want []record
+	transaction := func(number int, end string) []string {
+		records := s.numbered(number*wave, wave)
+		if end == "commit" {
+			want = append(want, records...)
+		}
+		if slices.Contains(s.lacks, txnOffsets) {
+			return append(texts(records), end)
+		}
+		return append(texts(records), fmt.Sprint("offset=", number), end)
+	}
+	settings := []string{"transactional.id=" + s.topic}
+	s.do("transact", settings, slices.Concat(transaction(0, "abort"), transaction(1, "commit"), transaction(2, "abort"))...)
+	s.server.killLeader(s.T)
+	s.do("transact", settings, slices.Concat(transaction(3, "commit"), transaction(4, "commit"), transaction(5, "abort"))...)
+	if !slices.Contains(s.lacks, txnOffsets) {
+		s.until(func() error {
+			committed, err := s.server.admin.FetchOffsets(kadm.RequireStable(s.Context()), s.topic)
+			if at := committed[s.topic][0].At; err == nil && at != 4 {
+				err = fmt.Errorf("the group is at offset %d", at)
+			}
+			return err
+		})
+	}
+	last := s.numbered(6*wave, 1)
+	s.write(last)
+	m := s.consume("isolation.level=read_committed")
+	s.until(func() error {
+		if got := contents(untimed(slices.Clone(m.records))); slices.ContainsFunc(contents(last), func(r string) bool { return !slices.Contains(got, r) }) {
+			return fmt.Errorf("the consumer has only %d records", len(m.records))
+		}
+		return nil
+	}, m)
+	m.close()
+	require.Equal(s, contents(append(want, last...)), contents(untimed(m.sorted())))
+	if !s.server.faulty() {
+		require.Len(s, m.sorted(), len(want)+len(last))
+	}
 }
 
 // rebalance has a second member come and go, for which the first gives up so many of its 4 partitions. A third one resumes.

@@ -17,12 +17,15 @@ import java.util.concurrent.Future;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** Does with Kafka's Java client what the lines of its input ask for. driver_test.go describes them. */
 public class Driver {
@@ -59,8 +62,33 @@ public class Driver {
             return Integer.parseInt(args.get(0));
         }
 
+        /** Returns a call for each transaction, whose verb is commit or abort. */
+        List<Call> transactions() {
+            var transactions = new ArrayList<Call>();
+            int first = 0;
+            for (int i = 0; i < args.size(); i++) {
+                if (List.of("commit", "abort").contains(args.get(i))) {
+                    transactions.add(new Call(id, args.get(i), settings, topic, args.subList(first, i)));
+                    first = i + 1;
+                }
+            }
+            return transactions;
+        }
+
+        /** Returns the offset of a transaction, which is its last argument. */
+        Map<TopicPartition, OffsetAndMetadata> offsets() {
+            return Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(Long.parseLong(args.get(args.size() - 1).replace("offset=", ""))));
+        }
+
+        ConsumerGroupMetadata group() {
+            Map<String, Object> ofConsumer = Map.of("bootstrap.servers", settings.get("bootstrap.servers"), "group.id", topic);
+            try (var consumer = new KafkaConsumer<>(ofConsumer, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+                return consumer.groupMetadata();
+            }
+        }
+
         List<ProducerRecord<byte[], byte[]>> records() {
-            return args.stream().map(text -> {
+            return args.stream().filter(text -> text.contains(",")).map(text -> {
                 String[] f = text.split(",", -1);
                 var r = new ProducerRecord<>(topic, Integer.valueOf(f[0]), f[2].equals("0") ? null : Long.valueOf(f[2]), bytes(f[3]), bytes(f[4]));
                 for (int i = 5; i < f.length; i++) {
@@ -135,11 +163,7 @@ public class Driver {
                     return found == null ? -1 : found.offset();
                 }
             }
-            case "transact" -> {
-                try (var producer = new KafkaProducer<>(call.settings())) {
-                    producer.initTransactions();
-                }
-            }
+            case "transact" -> transact(call);
             default -> throw new IllegalArgumentException(call.verb());
         }
         return "";
@@ -157,6 +181,23 @@ public class Driver {
             call.records().forEach(r -> results.add(producer.send(r)));
             for (var result : results) {
                 result.get();
+            }
+        }
+    }
+
+    void transact(Call call) {
+        try (var producer = new KafkaProducer<byte[], byte[]>(call.settings())) {
+            producer.initTransactions();
+            for (Call transaction : call.transactions()) {
+                producer.beginTransaction();
+                transaction.records().forEach(producer::send);
+                producer.sendOffsetsToTransaction(transaction.offsets(), call.group());
+                producer.flush();
+                if (transaction.verb().equals("commit")) {
+                    producer.commitTransaction();
+                } else {
+                    producer.abortTransaction();
+                }
             }
         }
     }

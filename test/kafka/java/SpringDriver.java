@@ -1,4 +1,5 @@
 import java.io.IOException;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
@@ -31,6 +32,35 @@ public final class SpringDriver extends Driver {
             CompletableFuture.allOf(call.records().stream().map(template::send).toArray(CompletableFuture<?>[]::new)).get();
         } finally {
             factory.destroy();
+        }
+    }
+
+    @Override
+    void transact(Call call) {
+        var factory = new DefaultKafkaProducerFactory<byte[], byte[]>(call.settings());
+        try {
+            for (Call transaction : call.transactions()) {
+                runInTransaction(new KafkaTemplate<>(factory), transaction);
+            }
+        } finally {
+            factory.destroy();
+        }
+    }
+
+    /** Spring aborts a transaction when its callback throws an exception. */
+    private static void runInTransaction(KafkaTemplate<byte[], byte[]> template, Call transaction) {
+        try {
+            template.executeInTransaction(operations -> {
+                transaction.records().forEach(operations::send);
+                operations.sendOffsetsToTransaction(transaction.offsets(), transaction.group());
+                operations.flush();
+                if (transaction.verb().equals("abort")) {
+                    throw new CancellationException();
+                }
+                return null;
+            });
+        } catch (CancellationException expected) {
+            transaction.say("aborted", "");
         }
     }
 

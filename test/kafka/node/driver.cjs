@@ -60,6 +60,17 @@ const verbs = {
       await producer.send({ topic, acks, compression, messages: args.map(parse) });
     }),
 
+  transact: ({ settings, topic, args }) =>
+    connected(kafka.producer({ transactionalId: settings.get('transactional.id'), idempotent: true, maxInFlightRequests: 1 }), async (producer) => {
+      for (const steps of args.join(' ').split(/(?<=commit|abort) /).map((text) => text.split(' '))) {
+        const [offset, end] = steps.splice(-2);
+        const transaction = await producer.transaction();
+        await transaction.send({ topic, messages: steps.map(parse) });
+        await transaction.sendOffsets({ consumerGroupId: topic, topics: [{ topic, partitions: [{ partition: 0, offset: offset.replace('offset=', '') }] }] });
+        await transaction[end]();
+      }
+    }),
+
   time: ({ topic, args }) => connected(kafka.admin(), async (admin) => (await admin.fetchTopicOffsetsByTimestamp(topic, Number(args[0])))[0].offset),
 
   // KafkaJS cannot consume without a group.

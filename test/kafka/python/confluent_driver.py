@@ -52,7 +52,21 @@ class ConfluentCall(Call):
                 raise KafkaException(error)
 
     def transact(self) -> None:
-        Producer(self.settings).init_transactions()
+        with Consumer({"bootstrap.servers": self.settings["bootstrap.servers"], "group.id": self.topic}) as consumer:
+            group = consumer.consumer_group_metadata()
+        producer = Producer(self.settings)
+        producer.init_transactions()
+        producer.begin_transaction()
+        for arg in self.args:
+            if arg in ("commit", "abort"):
+                producer.flush()
+                getattr(producer, arg + "_transaction")()
+                producer.begin_transaction()
+            elif arg.startswith("offset="):
+                producer.send_offsets_to_transaction([TopicPartition(self.topic, 0, int(arg.removeprefix("offset=")))], group)
+            else:
+                r = Record.parse(arg)
+                producer.produce(self.topic, r.value, r.key, partition=r.partition)
 
     def share(self) -> None:
         with ShareConsumer(self.settings) as consumer:
