@@ -25,6 +25,12 @@ import (
 const connectMain = "org.apache.kafka.connect.cli.ConnectDistributed"
 
 func TestConnectGivesDebeziumsChangesToAPushConsumerInOrder(t *testing.T) {
+	t.Run("stopped", func(t *testing.T) { runConnect(t, "disabled", "requested", syscall.SIGTERM) })
+	t.Run("exactly-once", func(t *testing.T) { runConnect(t, "enabled", "required", syscall.SIGKILL) })
+}
+
+// runConnect takes the worker's and the connector's setting for transactions, and the signal that ends the first worker.
+func runConnect(t *testing.T, ofWorker, ofConnector string, signal syscall.Signal) {
 	r := newRig(t, "shop.public.orders") // the topic of customers is created by its first record
 	addresses, err := localcluster.FreeAddresses(2)
 	require.NoError(t, err)
@@ -46,13 +52,14 @@ config.storage.replication.factor=1
 offset.storage.replication.factor=1
 status.storage.replication.factor=1
 plugin.discovery=service_load
-`, r.broker, addresses[1]), 0o600))
+exactly.once.source.support=%s
+`, r.broker, addresses[1], ofWorker), 0o600))
 	worker := r.java("connect", connectMain, settings)
 	host, port, _ := net.SplitHostPort(addresses[0])
 	r.eventually(func() error {
 		_, err := r.request(http.MethodPut, connector+"/config", fmt.Sprintf(`{"connector.class": "io.debezium.connector.postgresql.PostgresConnector",
 			"plugin.name": "pgoutput", "topic.prefix": "shop", "database.hostname": %q, "database.port": %q, "database.user": "postgres",
-			"database.dbname": "postgres"}`, host, port))
+			"database.dbname": "postgres", "exactly.once.support": %q}`, host, port, ofConnector))
 		return err
 	})
 	// The consumer would look for a missing topic only every 30 s.
@@ -69,7 +76,7 @@ plugin.discovery=service_load
 	r.awaitChanges(consumer, db)
 
 	// Without its offsets the worker would take another snapshot, and without its configuration it would do nothing.
-	r.end(worker, syscall.SIGTERM)
+	r.end(worker, signal)
 	db.update(5, 20, 6, 10)
 	db.insert(0, 5, "c")
 	r.java("connect", connectMain, settings)

@@ -20,10 +20,7 @@ func TestFlinkGoesOnFromACheckpointAfterAKill(t *testing.T) {
 	r.sendWords(counts, 1000)
 	job := r.java("flink", "metaq.streaming.FlinkCount", r.broker, checkpoints)
 	r.eventually(func() error { return r.committed("words.in", 1000) }) // Flink commits when a checkpoint is complete
-	complete, err := filepath.Glob(filepath.Join(checkpoints, "*", "chk-*", "_metadata"))
-	require.NoError(t, err)
-	require.NotEmpty(t, complete)
-	checkpoint := slices.MaxFunc(complete, func(a, b string) int { return checkpointNumber(t, a) - checkpointNumber(t, b) })
+	checkpoint := r.latestCheckpoint(checkpoints)[0]
 	checkpointed := maps.Clone(counts)
 
 	// The group's offsets pass those of the checkpoint, so the restored job has to seek back and write these records again.
@@ -55,6 +52,14 @@ func runningCounts(from, to map[string]int) (values []string) {
 		}
 	}
 	return values
+}
+
+// latestCheckpoint returns one complete checkpoint, or none.
+func (r *rig) latestCheckpoint(checkpoints string) []string {
+	complete, err := filepath.Glob(filepath.Join(checkpoints, "*", "chk-*", "_metadata"))
+	require.NoError(r.t, err)
+	slices.SortFunc(complete, func(a, b string) int { return checkpointNumber(r.t, b) - checkpointNumber(r.t, a) })
+	return complete[:min(len(complete), 1)]
 }
 
 func checkpointNumber(t *testing.T, metadata string) (n int) {

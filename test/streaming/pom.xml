@@ -10,6 +10,8 @@
     <module>streams</module>
     <module>connect</module>
     <module>push</module>
+    <module>grpc</module>
+    <module>copier</module>
     <module>flink</module>
     <module>spark</module>
   </modules>

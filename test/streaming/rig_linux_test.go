@@ -4,7 +4,9 @@ package streaming
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,36 +34,58 @@ const (
 type rig struct {
 	t       *testing.T
 	dir     string
-	node    *localcluster.Node
-	broker  string
+	nodes   localcluster.Cluster
+	node    *localcluster.Node // the first
+	broker  string             // all, with commas
 	client  *kgo.Client
 	admin   *kadm.Client
 	running []*localcluster.Process
 }
 
-// newRig starts a server with the topics. Logs and data stay in target/TEST until the next run.
+// newRig starts a server with the topics.
 func newRig(t *testing.T, topics ...string) *rig {
+	r := newCluster(t, 1)
+	r.create(nil, topics...)
+	return r
+}
+
+// newCluster starts servers. Logs and data stay in target/TEST until the next run.
+func newCluster(t *testing.T, size int, flags ...string) *rig {
 	require.NotEmpty(t, os.Getenv("METAQ_BIN"), "test/streaming/run starts these tests")
 	dir, err := filepath.Abs(filepath.Join("target", t.Name()))
 	require.NoError(t, err)
 	require.NoError(t, os.RemoveAll(dir))
-	nodes, err := localcluster.New(1, localcluster.Node{Program: []string{os.Getenv("METAQ_BIN")}, Dir: dir, Args: []string{"--set=kafka-port=0"}})
+	free, err := localcluster.FreeAddresses(1)
+	require.NoError(t, err)
+	_, port, _ := net.SplitHostPort(free[0]) // it stays over restarts, and each node of a cluster has an IP address of its own
+	if size == 1 {
+		port = "0"
+	}
+	nodes, err := localcluster.New(size, localcluster.Node{Program: []string{os.Getenv("METAQ_BIN")}, Dir: dir, Args: append(flags, "--set=kafka-port="+port)})
 	require.NoError(t, err)
 	t.Log("the logs are in", dir)
-	r := &rig{t: t, dir: dir, node: nodes[0]}
+	r := &rig{t: t, dir: dir, nodes: nodes, node: nodes[0]}
 	require.NoError(t, nodes.Start(r.context()))
 	t.Cleanup(nodes.Kill)
-	r.broker, r.running = r.node.Ready.Addresses["kafka"], []*localcluster.Process{r.node.Process}
+	var brokers []string
+	for _, n := range nodes {
+		brokers, r.running = append(brokers, n.Ready.Addresses["kafka"]), append(r.running, n.Process)
+	}
+	r.broker = strings.Join(brokers, ",")
+	r.awaitShards()
 
-	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.broker), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	r.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(time.Second))
 	require.NoError(t, err)
 	t.Cleanup(r.client.Close)
 	r.admin = kadm.NewClient(r.client)
-	for _, topic := range topics {
-		_, err := r.admin.CreateTopic(r.context(), partitions, -1, nil, topic)
-		require.NoError(t, err)
-	}
 	return r
+}
+
+func (r *rig) create(configs map[string]*string, topics ...string) {
+	for _, topic := range topics {
+		_, err := r.admin.CreateTopic(r.context(), partitions, -1, configs, topic)
+		require.NoError(r.t, err)
+	}
 }
 
 func (r *rig) context() context.Context {
@@ -102,6 +126,8 @@ func (r *rig) end(p *localcluster.Process, signal syscall.Signal) {
 	require.NoError(r.t, err)
 }
 
+func (r *rig) kill(p *localcluster.Process) { r.end(p, syscall.SIGKILL) }
+
 // eventually polls until check returns nil. It fails at once when a program has ended.
 func (r *rig) eventually(check func() error) {
 	r.t.Helper()
@@ -118,22 +144,28 @@ func (r *rig) eventually(check func() error) {
 	}
 }
 
-// sendWords adds n records to words.in and to the counts. Each word goes to all partitions, and the words' counts differ.
 func (r *rig) sendWords(counts map[string]int, n int) {
+	require.NoError(r.t, r.client.ProduceSync(r.context(), words(counts, n)...).FirstErr())
+}
+
+// words returns n records for words.in, and adds them to the counts. Each word goes to all partitions, and the words' counts differ.
+func words(counts map[string]int, n int) []*kgo.Record {
 	records := make([]*kgo.Record, n)
 	for i := range records {
 		word := fmt.Sprint("word-", i*i%37)
 		counts[word]++
 		records[i] = &kgo.Record{Topic: "words.in", Value: []byte(word)}
 	}
-	require.NoError(r.t, r.client.ProduceSync(r.context(), records...).FirstErr())
+	return records
 }
 
-// total sums the start or the end offsets of a topic.
-func (r *rig) total(list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) (sum int) {
-	offsets, err := list(r.context(), topic)
-	require.NoError(r.t, err)
-	require.NoError(r.t, offsets.Error())
+// total sums the start or the end offsets of topics. It outlasts an election.
+func (r *rig) total(list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (sum int) {
+	var offsets kadm.ListedOffsets
+	r.eventually(func() (err error) {
+		offsets, err = list(r.context(), topics...)
+		return errors.Join(err, offsets.Error())
+	})
 	offsets.Each(func(o kadm.ListedOffset) { sum += int(o.Offset) })
 	return sum
 }
@@ -151,24 +183,14 @@ func (r *rig) committed(topic string, n int) error {
 	return errorUnless(sum == n, "the group has committed %d of %d records of %s", sum, n, topic)
 }
 
-// output returns all that words.out has now.
-func (r *rig) output() (records []*kgo.Record) {
-	n := r.total(r.admin.ListEndOffsets, "words.out")
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(r.broker), kgo.ConsumeTopics("words.out"))
-	require.NoError(r.t, err)
-	defer consumer.Close()
-	for ctx := r.context(); len(records) < n; {
-		fetches := consumer.PollFetches(ctx)
-		require.NoError(r.t, fetches.Err())
-		records = append(records, fetches.Records()...)
-	}
-	return records
-}
+func (r *rig) output() []*kgo.Record { return r.readCommitted("words.out") }
 
-// counts returns the latest count of each word in words.out. It fails if a count repeats or falls, as it would after a loss of state.
-func (r *rig) counts() map[string]int {
+func (r *rig) counts() map[string]int { return r.latestCounts(r.output()) }
+
+// latestCounts returns the latest count of each word. It fails if a count repeats or falls, as it would after a loss of state.
+func (r *rig) latestCounts(records []*kgo.Record) map[string]int {
 	counts := map[string]int{}
-	for _, record := range r.output() {
+	for _, record := range records {
 		word := string(record.Key)
 		count, err := strconv.Atoi(string(record.Value))
 		require.NoError(r.t, err)

@@ -18,16 +18,19 @@ import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 /**
  * Writes each value of words.in to words.out, with the number of times that it has been seen.
  * Arguments: the broker, the folder for checkpoints and, optionally, the checkpoint to restore.
+ * The property exactly.once.output names another topic, which gets an exactly-once sink.
  */
 public final class FlinkCount {
     private FlinkCount() {
     }
 
     public static void main(String[] args) throws Exception {
+        String exactOutput = System.getProperty("exactly.once.output");
         Configuration settings = Configuration.fromMap(Map.of(
             "execution.checkpointing.interval", "2 s",
             "execution.checkpointing.dir", "file://" + args[1],
             "execution.checkpointing.num-retained", "1000", // the test restores an older one
+            "execution.checkpointing.externalized-checkpoint-retention", "RETAIN_ON_CANCELLATION",
             "restart-strategy.type", "none", // a restart would hide an error of the broker
             "jobmanager.bind-host", "127.0.0.1",
             "taskmanager.bind-host", "127.0.0.1",
@@ -38,13 +41,17 @@ public final class FlinkCount {
         KafkaSource<String> source = KafkaSource.<String>builder()
             .setBootstrapServers(args[0])
             .setTopics("words.in")
-            .setGroupId("count")
+            .setGroupId(exactOutput == null ? "count" : exactOutput)
             .setValueOnlyDeserializer(new SimpleStringSchema())
             .build();
         KafkaSink<String> sink = KafkaSink.<String>builder()
             .setBootstrapServers(args[0])
-            .setDeliveryGuarantee(DeliveryGuarantee.AT_LEAST_ONCE)
-            .setRecordSerializer(KafkaRecordSerializationSchema.builder().setTopic("words.out").setValueSerializationSchema(new SimpleStringSchema()).build())
+            .setDeliveryGuarantee(exactOutput == null ? DeliveryGuarantee.AT_LEAST_ONCE : DeliveryGuarantee.EXACTLY_ONCE)
+            .setTransactionalIdPrefix("flink")
+            .setRecordSerializer(KafkaRecordSerializationSchema.builder()
+                .setTopic(exactOutput == null ? "words.out" : exactOutput)
+                .setValueSerializationSchema(new SimpleStringSchema())
+                .build())
             .build();
 
         StreamExecutionEnvironment flink = StreamExecutionEnvironment.createLocalEnvironment(2, settings);

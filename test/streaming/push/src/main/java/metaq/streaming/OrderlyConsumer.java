@@ -14,7 +14,7 @@ public final class OrderlyConsumer {
     }
 
     public static void main(String[] topics) throws MQClientException {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("changes");
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(System.getProperty("group", "changes"));
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         for (String topic : topics) {
             consumer.subscribe(topic, "*");

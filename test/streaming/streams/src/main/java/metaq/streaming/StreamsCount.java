@@ -11,7 +11,10 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
-/** Counts the values of words.in, and writes the counts to words.out. Arguments: the broker and the state folder. */
+/**
+ * Counts the values of words.in, and writes the counts to words.out. Arguments: the broker and the state folder.
+ * The property exactly.once.output names another topic, which is written with exactly_once_v2.
+ */
 public final class StreamsCount {
     private StreamsCount() {
     }
@@ -21,6 +24,11 @@ public final class StreamsCount {
         settings.put(StreamsConfig.APPLICATION_ID_CONFIG, "count");
         settings.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
         settings.put(StreamsConfig.STATE_DIR_CONFIG, args[1]);
+        String exactOutput = System.getProperty("exactly.once.output");
+        if (exactOutput != null) {
+            settings.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
+            settings.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 10_000); // a restarted job waits so long for its former member
+        }
         for (String serde : List.of(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG)) {
             settings.put(serde, Serdes.StringSerde.class);
         }
@@ -31,7 +39,7 @@ public final class StreamsCount {
             .count(Materialized.as("counts"))
             .toStream()
             .mapValues(count -> Long.toString(count))
-            .to("words.out");
+            .to(exactOutput == null ? "words.out" : exactOutput);
 
         KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         streams.setGlobalStateRestoreListener(new Restores());
