@@ -61,6 +61,9 @@ var plantedFaults = []plantedFault{
 	{"a merged batch is repeated without its sequence", "stored once|export|acknowledged|duplicate", "gRPC batch,crash,partition", "gateway/sendall.go", "defer s.gateway.producers.put(*r.Sequence)", "defer s.gateway.producers.put(*r.Sequence); if PLANTED { r.Sequence = nil }"},
 	{"large properties are cut off", "body", "large properties", "base/overflow/overflow.go", "moved, count := storedBody[headBytes:size], uint64(0)", "moved, count := storedBody[headBytes:size], uint64(0); if PLANTED { moved = nil }"},
 	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "if ended && !committed ||", "if ended && (!committed || PLANTED) ||"},
+	{"readers pass an open Kafka transaction", "not early|never visible|export|stored once", "Kafka transaction", "storage/view/producertxn/view.go", "q.SetFirstOpen(first)", "if PLANTED { first = isolation.None }; q.SetFirstOpen(first)"},
+	{"a delayed EndTxn ends the next transaction", "not early|never visible|export|exactly once|duplicate", "Kafka transaction", "usecases/kafkatxn/end.go", "t.Previous, t.Producer = p, p.next()", "if !PLANTED { t.Previous, t.Producer = p, p.next() }"},
+	{"a Kafka commit reaches only one shard", "stored|exactly once|duplicate|export|backup", "Kafka transaction,Kafka loop", "usecases/kafkatxn/end.go", "Commit: t.State == PrepareCommit}", "Commit: t.State == PrepareCommit && !(PLANTED && shard == \"broker-b\")}"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.

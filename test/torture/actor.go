@@ -42,6 +42,7 @@ type actor struct {
 	channel    *grpc.ClientConn
 	javaClient *javaClient
 	kafka      *kafkaClient
+	raw        *rawKafka
 	state      any // that a feature keeps between its calls
 
 	connections connections
@@ -115,6 +116,9 @@ func (a *actor) close() {
 	a.closeChannel()
 	a.stopJava()
 	a.closeKafka()
+	if a.raw != nil {
+		a.raw.disconnectAll()
+	}
 }
 
 var errCrashed = errors.New("the client has crashed")

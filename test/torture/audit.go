@@ -90,18 +90,23 @@ func (a *actor) checkIdle() error {
 			return fmt.Errorf("%s has handled all messages, but its lag is %d: %+v %s", g.name, status.Lag, status.Queues, status.Missing)
 		}
 	}
-	for _, list := range []string{"/timers", "/transactions"} {
+	for _, list := range []string{"/timers", "/transactions", "/kafka-transactions"} {
 		ctx, cancel := a.call()
 		items, err := apiclient.All[map[string]any](ctx, a.api(), list, 0)
 		cancel()
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(items, func(item map[string]any) bool { return item["topic"] == a.topic.name }); i >= 0 {
+		if i := slices.IndexFunc(items, a.topic.isNamedIn); i >= 0 {
 			return fmt.Errorf("%s still lists %v", list, items[i])
 		}
 	}
 	return nil
+}
+
+func (t *topic) isNamedIn(item map[string]any) bool {
+	topics, _ := item["topics"].([]any)
+	return item["topic"] == t.name || slices.Contains(topics, any(t.name))
 }
 
 // audit reads the dead letters of the groups, and then the whole topic. In this order, retention cannot delete the letter of a message that is found.
@@ -166,6 +171,7 @@ func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]p
 		return nil, nil, errors.New("the route has no queue to read")
 	}
 	copies = map[int][]place{}
+	gaps := 0
 	for _, q := range queues {
 		start := place{shard: q.Broker, queue: int(q.ID)}
 		for page := (admin.Pulled{Max: 1}); page.Next < page.Max; {
@@ -173,12 +179,17 @@ func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]p
 			if page, err = reader.Pull(ctx, q, next, 1000, "*", 0); err != nil {
 				return nil, nil, err
 			}
+			if page.Next == next && next < page.Max && !period.Sleep(ctx, time.Second) { // an open transaction holds up the queue
+				return nil, nil, ctx.Err()
+			}
 			start.offset = page.Min
-			for i, stored := range page.Messages {
+			for _, stored := range page.Messages {
 				at := place{q.Broker, int(q.ID), stored.Offset}
-				if stored.Offset != next+int64(i) {
+				gaps += int(stored.Offset - next)
+				if stored.Offset < next || !a.mayHide(gaps) {
 					a.fail("offsets", nil, "%s has a gap before %s", a.topic, at)
 				}
+				next = stored.Offset + 1
 				if m := a.identify(stored.Body, stored.Properties[paddingProperty]); m != nil && a.belongs(m) {
 					copies[m.number] = append(copies[m.number], at)
 				}
@@ -189,6 +200,12 @@ func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]p
 		}
 	}
 	return copies, starts, nil
+}
+
+// mayHide reports whether aborted records may have so many offsets of the topic.
+func (a *actor) mayHide(offsets int) (may bool) {
+	a.locked(func() { may = offsets <= a.topic.hiddenOffsets })
+	return may
 }
 
 func (a *actor) connectReader() (*admin.Client, error) {

@@ -187,7 +187,7 @@ func (a *actor) readKeptTopics(name string, options shard.Options, logs restored
 
 func (a *actor) readRetainedQueue(b *broker.Broker, read broker.QueueRead, logs restoredLogs) error {
 	for read.MaxBytes = 1 << 20; ; {
-		pages, err := b.Fetch(a.ctx, broker.ServerCaller(), &broker.FetchRequest{Reads: []broker.QueueRead{read}, MaxBytes: read.MaxBytes})
+		pages, err := b.Fetch(a.ctx, broker.ServerCaller(), &broker.FetchRequest{Reads: []broker.QueueRead{read}, MaxBytes: read.MaxBytes, Uncommitted: true})
 		if err != nil {
 			return err
 		}

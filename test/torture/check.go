@@ -20,6 +20,7 @@ type checker struct {
 	unclaimed int            // offsets that retention has deleted, and whose messages nobody knows
 	absences  map[int]excuse // by number, why a message that was stored is no longer there
 	groups    map[*group]*groupChecker
+	audited   map[place]bool // the copies of all messages; made on first use
 }
 
 // newChecker needs the history's lock for as long as the checker is used.

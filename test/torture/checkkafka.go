@@ -35,7 +35,7 @@ func checkPolls(c *checker, m *message) {
 		if c.breaks("poll order", to <= from, why) {
 			c.violate("poll order", e.group, both, "%s has gone back from offset %d to %d", e.actor, from, to)
 		}
-		if c.breaks("poll skip", to > from+1, cmp.Or(why, retention.when(c.followsExpired(e)))) {
+		if c.breaks("poll skip", c.offsetBefore(e) > from, cmp.Or(why, retention.when(c.followsExpired(e)))) {
 			c.violate("poll skip", e.group, both, "%s has skipped from offset %d to %d", e.actor, from, to)
 		}
 	}
@@ -58,6 +58,30 @@ func sharesQueue(one, other *message) bool {
 	return one.shard() != "" && other.shard() != "" && one.places()[0].sameQueue(other.places()[0])
 }
 
+// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell.
+func (c *checker) offsetBefore(e *event) int64 {
+	if !c.topic.hasTransactions() {
+		return e.step.offset - 1
+	}
+	if c.audited == nil {
+		c.audited = map[place]bool{}
+		for _, m := range c.topic.messages {
+			for _, at := range m.copies {
+				c.audited[at] = true
+			}
+		}
+	}
+	i := slices.IndexFunc(e.message.copies, func(at place) bool { return at.offset == e.step.offset })
+	if i < 0 {
+		return -1
+	}
+	at := e.message.copies[i]
+	for at.offset--; at.offset >= 0 && !c.audited[at] && !c.topic.expired(at); {
+		at.offset--
+	}
+	return at.offset
+}
+
 // followsExpired reports whether retention may have deleted the offset before that of a delivery.
 func (c *checker) followsExpired(e *event) bool {
 	if c.topic.keptForEver() || !c.expiresBy(e.end) {
@@ -65,20 +89,21 @@ func (c *checker) followsExpired(e *event) bool {
 	}
 	for _, at := range e.message.copies {
 		if at.offset == e.step.offset {
-			return c.topic.expired(place{at.shard, at.queue, at.offset - 1})
+			return c.topic.expired(place{at.shard, at.queue, c.offsetBefore(e)})
 		}
 	}
 	return true // that copy is gone too
 }
 
 // passed reports whether a message has taken the offset of one that a Kafka member got before a loss. Without leader epochs the member goes on
-// behind that offset.
+// behind that offset. It may also have passed an aborted record that a takeover has lost.
 func (c *groupChecker) passed(m *message) bool {
-	return slices.ContainsFunc(c.reread, func(e *event) bool {
+	hadOffset := func(e *event) bool {
 		return e.message != m && e.step != nil && slices.ContainsFunc(m.copies, func(at place) bool {
 			return at.offset == e.step.offset && (!e.place.known() || e.place == at)
 		})
-	})
+	}
+	return slices.ContainsFunc(c.reread, hadOffset) || c.group.feature.kafka && slices.ContainsFunc(c.topic.forkedSends, hadOffset)
 }
 
 // restart says that a Kafka group has read a queue from its start again, because a loss has taken what the group had read there.
@@ -94,7 +119,7 @@ func (c *groupChecker) findRestarts() {
 	for _, m := range c.topic.messages {
 		for _, d := range m.find(delivered, c.group) {
 			i := slices.IndexFunc(m.copies, func(at place) bool { return d.step != nil && at.offset == d.step.offset })
-			if i < 0 || d.step.offset > 0 && !c.followsExpired(d) {
+			if i < 0 || c.offsetBefore(d) >= 0 && !c.followsExpired(d) {
 				continue
 			}
 			for _, loss := range c.losses.on(m.copies[i].shard).during(0, d.start) {

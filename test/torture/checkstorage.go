@@ -169,6 +169,11 @@ func (c *checker) checkOffsets() {
 			c.countExpired(s.starts)
 		}
 	}
+	for _, r := range c.topic.aborted {
+		if below(c.startsFor(r.message, r.at), r.at) {
+			c.unclaimed--
+		}
+	}
 	owners := map[place]*message{}
 	for _, m := range c.topic.messages {
 		places := c.placesOf(m)

@@ -218,7 +218,7 @@ func consumeKafka(ctx context.Context, a *actor) error {
 		options := []kgo.Opt{
 			kgo.ConsumerGroup(a.group.name), kgo.ConsumeTopics(a.topic.name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.Balancers(balancers[a.options.Seed/2%2]), kgo.SessionTimeout(sessionTime), kgo.RebalanceTimeout(3 * sessionTime),
-			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(k.forget), kgo.OnPartitionsLost(k.forget),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(k.forget), kgo.OnPartitionsLost(k.forget),
 		}
 		if a.options.Seed/4%2 == 1 { // while a node of the last release runs, the client falls back to the classic protocol
 			options = append(options, kgo.ServerSideBalancer())

@@ -30,6 +30,8 @@ type message struct {
 	numbered bool       // the client repeats a send by itself, with a number by which the leader knows it
 	synced   bool       // the answer waits for the disks, with either durability
 
+	loopOutputs []*message // that Kafka's transactions have sent together with an offset behind the message
+
 	due    time.Duration // no consumer may get the message earlier
 	events []*event
 	copies []place // that the latest audit has found

@@ -34,6 +34,10 @@ type topic struct {
 	copyBounds  map[copyQueue]queueBounds // by the latest audit
 	shardAudits []*shardAudit
 
+	hiddenOffsets int             // how many offsets the records of transactions may have that are not known to be committed
+	aborted       []abortedRecord // those whose places are certain
+	forkedSends   timeline        // of transactions that a takeover may have lost
+
 	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
 }
 
