@@ -7,7 +7,7 @@ import (
 
 // bodies returns what a producer sends in turn.
 func (j job) bodies(producer int) [][]byte {
-	source, count := rand.NewChaCha8([32]byte{byte(producer)}), batchSize
+	source, count := rand.NewChaCha8([32]byte{byte(producer)}), max(batchSize, j.load.batch)
 	if j.load.compressed || j.load.rate > 0 { // a batch has no body twice, and Kafka's client reads a body until it is acknowledged
 		count = 4 * j.window
 	}

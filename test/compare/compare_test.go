@@ -35,6 +35,9 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 	records, err := readRecords(raw)
 	require.NoError(t, err)
 	for _, l := range loads {
+		if l.transacts { // only Kafka's client has them
+			continue
+		}
 		require.Contains(t, printed.String(), "## "+l.title)
 		for _, target := range []string{"metaq-async", "classic-async"} {
 			list := runsOf(records, l.name, target)

@@ -22,6 +22,7 @@ var goalSets = []goalSet{
 	{"main", "Main goals", mainGoals},
 	{"baseline", "The other loads of the manual against the earlier build", baselineGoals()},
 	{"further", "Further goals", furtherGoals},
+	{"transactions", "Kafka's transactions, with Kafka's Go client on both", transactionGoals},
 }
 
 var mainGoals = []goal{
@@ -54,6 +55,13 @@ var furtherGoals = []goal{
 	{"The same, without background syncs", "batches", "classic-unsynced", "wire", 0, true},
 	{"The classic client while Kafka's port is open", "together", "classic-kafka-port", "classic-async", 0, false},
 	{"Pipelined sends with TLS", "pipelined", "metaq-tls", "metaq-async", 0, false},
+}
+
+var transactionGoals = []goal{
+	{"One node, both sync", "transactions", "kafka-sync", "kafka-flush", 2, false},
+	{"One node, defaults: only MetaQ syncs", "transactions", "kafka-sync", "kafka", 0, false},
+	{"Three nodes, both sync", "transactions", "kafka-3-sync", "kafka-3-flush", 2, false},
+	{"Three nodes, defaults: only MetaQ syncs", "transactions", "kafka-3-sync", "kafka-3", 0, false},
 }
 
 // baselineGoals has the loads of the summary and of the latency chart that no main goal has.

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,11 +35,13 @@ advertised.listeners=PLAINTEXT://%[3]s
 log.dirs=%[5]s/data-%[1]d
 auto.create.topics.enable=false
 min.insync.replicas=%[6]d
+transaction.state.log.min.isr=%[6]d
+transaction.state.log.replication.factor=%[7]d
 broker.session.timeout.ms=3600000
 log.segment.delete.delay.ms=10
 log.initial.task.delay.ms=100
 log.retention.check.interval.ms=1000
-`, i, strings.Join(voters, ","), s.addrs[i], controllers[i], s.dir, size/2+1)
+`, i, strings.Join(voters, ","), s.addrs[i], controllers[i], s.dir, size/2+1, size)
 			if err := launchKafka(ctx, s, fmt.Sprintf("%s/%d.properties", s.dir, i), lines+strings.Join(settings, "\n")); err != nil {
 				return err
 			}
@@ -64,6 +67,8 @@ type kafkaTopic struct {
 	name   string
 	server *server
 	admin  *kadm.Client
+
+	transactionalIDs atomic.Int64
 }
 
 func openKafka(ctx context.Context, j job) (topic, error) {
@@ -152,6 +157,7 @@ type kafkaProducer struct {
 	done                  func(*kgo.Record, error)
 	keys                  [][]byte
 	sent                  int
+	transacts             bool
 }
 
 func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (producer, error) {
@@ -164,7 +170,11 @@ func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (pro
 	if j.load.compressed {
 		compression = kgo.Lz4Compression()
 	}
-	c, err := t.connect(batching, kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(compression), kgo.MaxBufferedRecords(j.window+batchSize))
+	options := []kgo.Opt{batching, kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(compression), kgo.MaxBufferedRecords(j.window + j.load.batch + batchSize)}
+	if j.load.transacts {
+		options = append(options, kgo.TransactionalID(fmt.Sprint(t.name, "-", t.transactionalIDs.Add(1))))
+	}
+	c, err := t.connect(options...)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +182,7 @@ func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (pro
 		c.Close()
 		return nil, err
 	}
-	p := &kafkaProducer{client: c, partitions: int32(j.partitions()), done: func(_ *kgo.Record, err error) { done(err) }}
+	p := &kafkaProducer{client: c, partitions: int32(j.partitions()), transacts: j.load.transacts, done: func(_ *kgo.Record, err error) { done(err) }}
 	for _, key := range j.load.keys() {
 		p.keys = append(p.keys, append([]byte(nil), key...)) // only a nil key leaves the partition to the client
 	}
@@ -185,7 +195,16 @@ func (p *kafkaProducer) send(ctx context.Context, bodies [][]byte) error {
 	for i, body := range bodies {
 		records[i] = &kgo.Record{Partition: p.partition, Value: body}
 	}
-	return p.client.ProduceSync(ctx, records...).FirstErr()
+	if !p.transacts {
+		return p.client.ProduceSync(ctx, records...).FirstErr()
+	}
+	if err := p.client.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := p.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return err
+	}
+	return p.client.EndTransaction(ctx, kgo.TryCommit)
 }
 
 func (p *kafkaProducer) sendAsync(ctx context.Context, body []byte) {

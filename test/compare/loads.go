@@ -26,6 +26,7 @@ type load struct {
 	batch       int // messages in a call that waits for its acknowledgement; 0 for asynchronous sends
 	consume     consuming
 	keyed       bool // each message has a key, which chooses its queue
+	transacts   bool // each batch is a Kafka transaction
 
 	// The following are set for the headline loads, which run for long with retention.
 	size       int      // of a body, in place of the flag
@@ -82,6 +83,7 @@ var loads = []load{
 	{name: "single", title: "One connection, one message at a time", producers: 1, batch: 1},
 	{name: "connections", title: "64 connections, one message at a time on each", producers: 64, batch: 1},
 	{name: "batches", title: "Four connections, one batch of 32 at a time on each", producers: 4, batch: batchSize},
+	{name: "transactions", title: "16 producers, one transaction of 100 records at a time on each", producers: 16, batch: 100, transacts: true},
 	{name: "backlog", title: "One consumer reads a backlog", producers: 4, consume: afterwards},
 }
 

@@ -27,6 +27,9 @@ func (t target) runs(l load) bool {
 	if l.headline() {
 		return slices.Contains(l.targets, cmp.Or(t.twinOf, t.name))
 	}
+	if l.transacts {
+		return slices.Contains(transactingTargets, t.name)
+	}
 	if l.keyed {
 		return t.keyed
 	}
@@ -59,6 +62,8 @@ var (
 	startUnsynced = startMetaQ(1, "async", "--set", "sync-interval=1m", "--set", "checkpoint-bytes=64GiB")
 
 	unpacked = []string{"--set", "packed-records=off"}
+
+	transactingTargets = []string{"kafka", "kafka-sync", "kafka-flush", "kafka-3", "kafka-3-sync", "kafka-3-flush"}
 
 	headlineOnly = []string{}
 	asyncLoads   = []string{"together", "pipelined"}
@@ -95,6 +100,8 @@ var targets = withBaselines([]target{
 	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads, keyed: true},
 	{name: "metaq-3-unpacked-sync", system: metaQ, start: startMetaQ(3, "sync", unpacked...), drive: ownClient, loads: asyncLoads},
 	{name: "kafka-3", system: kafka, start: startKafka(3), drive: library(openKafka), loads: headlineOnly, jvm: true},
+	{name: "kafka-3-sync", system: metaQ, start: startForKafka(3, "sync"), drive: library(openKafka), loads: headlineOnly},
+	{name: "kafka-3-flush", system: kafka, start: startKafka(3, "log.flush.interval.messages=1"), drive: library(openKafka), loads: headlineOnly, jvm: true},
 	{name: "java-kafka-3", system: kafka, start: startKafka(3), drive: driveJavaKafka, client: kafkaJava, loads: headlineOnly, jvm: true, shares: "kafka-3"},
 	{name: "java-kafka-3-async", system: metaQ, start: startForKafka(3, "async"), drive: driveJavaKafka, client: kafkaJava, loads: headlineOnly},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
