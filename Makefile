@@ -99,7 +99,7 @@ torture-simulated: ## a series of 200 simulated seeds, from SEED (1) on
 	nice -n 19 test/sim/run -v -run AllFeatures -seed $(SEED) -torture 200 -repeat 5
 
 torture-processes: build ## 30 minutes on real processes, which begin with the last release (needs Linux, iproute2, nftables, a JDK, Maven and the git history)
-	previous=$$(scripts/released) && METAQ_PREVIOUS_BIN=$$previous METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention
+	previous=$$(scripts/released) && METAQ_PREVIOUS_BIN=$$previous METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with 'Java,retention,Kafka transaction,Kafka loop'
 
 bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/reference/costs.md
 	@scripts/figures $(BENCH_ARGS)

@@ -51,3 +51,36 @@ story("Kafka groups", "alone", () => {
     await world.api("DELETE", "/limits/group/web.analytics");
   });
 });
+
+story("Kafka transactions", "alone", () => {
+  const page = "groups/web.billing";
+  let clients: ChildProcess, admin: Visitor;
+
+  before(async () => {
+    await world.api("POST", "/topics", { name: "web.orders", queues: 1 });
+    await world.api("POST", "/groups", { name: "web.billing" });
+    await world.api("POST", "/groups/web.billing/reset", { topic: "web.orders", to: "earliest" });
+    clients = run("kafka-transaction", "out/shop", world.cluster.nodes.join(";"), "kafka-transaction", world.cluster.kafkaAddress(world.address));
+    admin = await world.admin();
+  });
+
+  after(async () => {
+    const ended = new Promise((resolve) => clients.once("exit", resolve));
+    if (clients.kill("SIGKILL")) await ended;
+  });
+
+  test("an open transaction is listed, and is named on the page of a group that waits for it", async () => {
+    await admin.open("transactions");
+    await admin.awaits(/checkout-job-0 Undecided web\.orders 1 sent/);
+    await admin.open(page);
+    await admin.awaits(/This group waits for the Kafka transaction of checkout-job-0/);
+    assert.deepEqual(await gallery(world, { "kafka-transactions": "transactions", "kafka-waiting": page }), []);
+  });
+
+  test("an operator aborts it", async () => {
+    await admin.follow("Abort");
+    await admin.sees(/never delivered/);
+    await admin.submit("Abort");
+    await admin.misses(/checkout-job-0 Undecided/);
+  });
+});

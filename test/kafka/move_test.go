@@ -204,11 +204,12 @@ func (m *move) checkUnfit(s *server) {
 		for _, f := range report.Findings {
 			found = append(found, fmt.Sprint(f.Level, " ", f.Kind, " ", f.Name))
 		}
-		for _, want := range []string{"problem topic " + long, "problem group " + long, "note transaction checkout"} {
+		for _, want := range []string{"problem topic " + long, "problem group " + long} {
 			if err == nil || !slices.Contains(found, want) {
 				return errors.Join(fmt.Errorf("check finds %q, and no %q", found, want), err)
 			}
 		}
+		require.NotContains(m, found, "note transaction checkout", "the target has transactions")
 		return nil
 	})
 	must(s.admin.DeleteTopic(m.Context(), long))

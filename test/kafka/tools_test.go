@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
@@ -115,7 +116,19 @@ func placementTools(s *scene) {
 }
 
 func transactionsTool(s *scene) {
-	s.shows("TransactionsCommand", "list", "^TransactionalId Coordinator ProducerId TransactionState$")
+	const transactions = "TransactionsCommand"
+	s.prepare(1)
+	c := must(kgo.NewClient(kgo.SeedBrokers(s.server.brokers), kgo.TransactionalID(s.topic)))
+	defer c.Close()
+	require.NoError(s, c.BeginTransaction())
+	require.NoError(s, c.ProduceSync(s.Context(), &kgo.Record{Topic: s.topic, Value: []byte("open")}).FirstErr())
+	s.shows(transactions, "list", `^TransactionalId Coordinator ProducerId TransactionState NAME \d+ \d+ Ongoing$`)
+	s.shows(transactions, "describe --transactional-id NAME", `NAME \d+ 0 Ongoing 40000 \d+ \d+ NAME-0$`)
+	s.shows(transactions, "describe-producers --topic NAME --partition 0", `CurrentTransactionStartOffset \d+ 0 -1 0 \d+ 0$`)
+	s.shows(transactions, "find-hanging --topic NAME --max-transaction-timeout 0", `Duration\(min\)$`)
+	s.tool(transactions, "forceTerminateTransaction --transactionalId NAME", "")
+	require.Error(s, c.EndTransaction(s.Context(), kgo.TryCommit))
+	s.shows(transactions, "describe-producers --topic NAME --partition 0", `None$`)
 }
 
 // TestToolsWithKeys shows MetaQ's rules, keys and limits with Kafka's tools.

@@ -29,3 +29,16 @@ func slowKafkaGroup(ctx context.Context) {
 		}()
 	}
 }
+
+// openKafkaTransaction writes to web.orders, and never commits. The group web.billing then waits.
+func openKafkaTransaction(ctx context.Context) {
+	const topic = "web.orders"
+	seed := kgo.SeedBrokers(os.Args[3])
+	producer := must(kgo.NewClient(seed, kgo.TransactionalID("checkout-job-0"), kgo.TransactionTimeout(time.Hour), kgo.DefaultProduceTopic(topic)))
+	if err := producer.BeginTransaction(); err != nil {
+		panic(err)
+	}
+	must(producer.ProduceSync(ctx, kgo.StringRecord(`{"order":17}`)).First())
+	member := must(kgo.NewClient(seed, kgo.ConsumerGroup("web.billing"), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted())))
+	go member.PollFetches(ctx)
+}

@@ -25,6 +25,8 @@ func main() {
 	switch {
 	case len(os.Args) == 2:
 		shop(ctx, p)
+	case os.Args[2] == "kafka-transaction":
+		openKafkaTransaction(ctx)
 	case os.Args[2] == "crowd":
 		crowd(ctx, p)
 	default:
