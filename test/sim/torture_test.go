@@ -118,6 +118,10 @@ func TestEachOperationUnderFaults(t *testing.T) {
 func forTorture(w *world) {
 	w.idle, w.retention = true, 0
 	maps.Copy(w.settings, torture.Settings(*firstSeed))
+	if w.settings["snapshot-bytes-per-second"] != "0" {
+		// Retries of large messages write up to 300 KiB a second. After a takeover, five nodes share this limit, and each has to copy faster than that.
+		w.settings["snapshot-bytes-per-second"] = "2MiB"
+	}
 	if torture.HasSingleServer(*firstSeed) {
 		w.size, w.wanted = 1, 0
 	} else if *firstSeed%10 == 8 {

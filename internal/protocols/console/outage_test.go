@@ -99,7 +99,7 @@ func TestPagesNameAShardThatIsDown(t *testing.T) {
 	} {
 		text := b.get(address).text()
 		require.Contains(t, text, "These shards did not answer: broker-b", address)
-		require.NotRegexp(t, "There are no dead|No message waits|No transaction is|No client is", text, address)
+		require.NotRegexp(t, "There are no dead|No message waits|No half message|No client is", text, address)
 	}
 	require.Regexp(t, "History.*did not answer: broker-b", b.get("topics/orders").text())
 	require.Regexp(t, "broker-b.*Next step", b.get(fmt.Sprintf("search?q=7F00000100002A9F%016X", 1<<30)).text())

@@ -23,14 +23,14 @@ func (v *view) transactions() (*ui.Page, error) {
 		return nil, err
 	}
 	t := v.Table("Message", "Topic", "Producer group", "Stored at", "Checks", "Actions")
-	t.Empty = v.Empty("No transaction is open. One appears here from its half message until its producer decides.", "metaq txn list", "group")
+	t.Empty = v.Empty("No half message waits. One appears here from its send until its producer decides.", "metaq txn list", "group")
 	for _, m := range list.Items {
 		address := at("transactions", m.Shard, kit.Digits(m.Position))
 		t.Add(pendingMessageCell(m.Ref, m.ID, m.Keys), topicLink(m.Topic), groupName(m.Group).WithNote(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
 			kit.Buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
-	return v.LivePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),
-		ui.Tiles{v.tile("Open transactions", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, ofKafka, prepared,
+	return v.LivePage("Transactions", "Half messages, XA branches and Kafka transactions that wait for a decision.").Add(v.missing(list.Missing, t),
+		ui.Tiles{v.tile("Half messages", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, ofKafka, prepared,
 		kit.Panel(v.Filters(v.Field("Producer group", "group", "")), v.Continued(t, list.Next, 0))), nil
 }
 

@@ -48,6 +48,14 @@ func (c *call) commitInTransaction(in *kmsg.TxnOffsetCommitRequest, plain *kmsg.
 	if len(plan.located) == 0 {
 		return
 	}
+	// As in Kafka, the transaction is checked first. A refused request then creates no group.
+	if result := c.inTransaction(in, func(t *kafkatxn.Coordinator, r kafkatxn.Request, mustBeOpen bool) error {
+		_, err := t.AddShards(c.ctx, r, nil, mustBeOpen)
+		return err
+	}); result != 0 {
+		plan.finish(result)
+		return
+	}
 	ref := coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation, Transactional: true}
 	ref.Partitions = c.partitionsOf(plain)
 	defer c.server.useGroup(c.ctx, name)()
@@ -83,17 +91,24 @@ func (c *call) addOffsets(ctx context.Context, in *kmsg.TxnOffsetCommitRequest, 
 	if len(offsets) == 0 {
 		return
 	}
+	result := c.inTransaction(in, func(t *kafkatxn.Coordinator, r kafkatxn.Request, mustBeOpen bool) error {
+		return t.AddOffsets(ctx, r, offsets, mustBeOpen)
+	})
+	for _, errorCode := range codes {
+		*errorCode = result
+	}
+}
+
+// inTransaction runs a step of a request at the coordinator of transactions, and returns its code.
+func (c *call) inTransaction(in *kmsg.TxnOffsetCommitRequest, step func(_ *kafkatxn.Coordinator, _ kafkatxn.Request, mustBeOpen bool) error) int16 {
 	transactions, err := c.transactions()
 	if err == nil {
-		err = transactions.AddOffsets(ctx, c.transactionRequest(in.TransactionalID, in.ProducerID, in.ProducerEpoch), offsets, in.Version < implicitOffsetsVersion)
+		err = step(transactions, c.transactionRequest(in.TransactionalID, in.ProducerID, in.ProducerEpoch), in.Version < implicitOffsetsVersion)
 	}
 	if errors.Is(transactionError(err, false), code.ConcurrentTransactions) { // older clients repeat this request only after codes for groups
 		err = code.CoordinatorLoadInProgress
 	}
-	result := c.fail(ofTransaction, orAbortable(transactionError(err, false), in.Version >= abortableOffsetsVersion))
-	for _, errorCode := range codes {
-		*errorCode = result
-	}
+	return c.fail(ofTransaction, orAbortable(transactionError(err, false), in.Version >= abortableOffsetsVersion))
 }
 
 // unstableOffsets returns the partitions in which a transaction may be about to commit an offset of a group, if the client asks for that.

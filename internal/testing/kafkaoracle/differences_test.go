@@ -64,7 +64,7 @@ var differences = []difference{
 			{line: `Produce .*ErrorCode: (3|87|100) -> 21`, request: `Acks=2`},
 			{line: `Produce .*ErrorCode: 87 -> 45`},
 			{line: `CreateTopics .*ErrorCode: 40 -> 37`},
-			{line: `JoinGroup .*ErrorCode: (25 -> 23|23 -> 25)`},
+			{line: `JoinGroup .*ErrorCode: (25 -> 23|23 -> (25|82))`},
 			{line: `(Incremental)?AlterConfigs .*ErrorCode: (40|42) -> (3|17|40|42)`},
 		},
 	},
@@ -207,19 +207,40 @@ var differences = []difference{
 		text:   "An open transaction takes batches for all partitions of the shards that it has, and offsets of any group. DescribeTransactions lists the partitions with records.",
 		reason: "The coordinator keeps only shards, and each shard ends all that a transaction has stored there. So no record stays undecided.",
 		cases: []pattern{
-			{line: `(Produce|TxnOffsetCommit) .*ErrorCode: (48|120) -> 0`, request: `with transactions`, diverges: true},
+			{line: `(Produce|TxnOffsetCommit) .*ErrorCode: (48|120) -> (0|22|25)`, request: `with transactions`, diverges: true},
 			{line: `DescribeTransactions .*Topics\[.*`},
 		},
 	},
 	{
-		text:   "Only the versions of requests that know `TRANSACTION_ABORTABLE` get that code.",
-		reason: "Kafka now and then gives it to older versions too, in place of `INVALID_TXN_STATE`.",
-		cases:  []pattern{{line: `(Produce v([3-9]|10)|TxnOffsetCommit v[0-3]) .*ErrorCode: 120 -> 48`}},
+		text:   "The version of a request alone decides between `TRANSACTION_ABORTABLE` and `INVALID_TXN_STATE`.",
+		reason: "Kafka now and then gives one code in place of the other.",
+		cases: []pattern{
+			{line: `(Produce v([3-9]|10)|TxnOffsetCommit v[0-3]) .*ErrorCode: 120 -> 48`},
+			{line: `(Produce v11|TxnOffsetCommit v4) .*ErrorCode: 48 -> 120`},
+		},
 	},
 	{
-		text:   "A batch with the wrong transactional ID is refused, also if its producer has an open transaction in the partition.",
+		text:   "A repeated commit succeeds, also when its transactional ID has a newer transaction or producer.",
+		reason: "The repeat has no effect, and a refusal would say that nothing was committed.",
+		cases:  []pattern{{line: `EndTxn v\d ErrorCode: (47|90) -> 0`, request: `Commit=true .*after a commit`, diverges: true}},
+	},
+	{
+		text:   "An InitProducerId with the epoch of the last transaction only returns the current epoch.",
+		reason: "Kafka also changes the state of the transactional ID to `Empty`.",
+		cases:  []pattern{{line: `DescribeTransactions .*(State: Empty -> Complete\w+|StartTimestamp: -1 -> the server's time)`}},
+	},
+	{
+		text:   "An InitProducerId with an old epoch is refused, and has no effect.",
+		reason: "Kafka refuses it too, but first aborts the transaction of the current producer.",
+		cases: []pattern{
+			{line: `.*(ErrorCode: ((47|90) -> \d+|0 -> 88)|State: CompleteAbort -> Ongoing|IsHeld: false -> true)`, request: `after a fenced InitProducerId`, diverges: true},
+			{line: `(ListTransactions .*: (present -> absent|absent -> present)|DescribeProducers .*: -1 -> \d+)`, request: `after a fenced InitProducerId`, diverges: true},
+		},
+	},
+	{
+		text:   "A batch or an offset with the wrong transactional ID is refused, also if its producer has an open transaction there.",
 		reason: "The ID decides whose transaction it is. Kafka then goes by the producer ID alone.",
-		cases:  []pattern{{line: `Produce .*ErrorCode: 0 -> 49`, request: `TransactionID=unknown`, diverges: true}},
+		cases:  []pattern{{line: `(Produce|TxnOffsetCommit) .*ErrorCode: (0|22|25) -> 49`, request: `Transaction(al)?ID=unknown`, diverges: true}},
 	},
 	{
 		text:   "DescribeProducers shows the epoch, the sequence number and the store time of a producer's last batch, and no epoch of the coordinator.",

@@ -59,7 +59,7 @@ func playAll(t *testing.T, address string, offered versions, seeds int, prepare 
 					p := connect(t, address)
 					prepare(worker, p)
 					for seed := worker; seed < seeds; seed += workers {
-						all[seed] = play(p, offered, uint64(seed))
+						all[seed] = play(p, offered, seedOf(seed))
 					}
 				})
 			})

@@ -170,7 +170,7 @@ func play(p *peer, offered versions, seed uint64) (steps []step) {
 		topicIDs: map[string][16]byte{}, symbols: map[any]string{}, members: map[string]*member{},
 		joining: map[string]bool{}, events: map[string]bool{},
 	}
-	if seed%transactionEvery == transactionEvery-1 {
+	if seed >= firstTransactionSeed {
 		s.txn = &transactional{raisesEpoch: s.oneIn(2)}
 	}
 	for len(steps) < stepsOfSequence {
@@ -214,12 +214,12 @@ func (s *player) send(request kmsg.Request, changesTopics bool) step {
 	if s.txn != nil {
 		send = s.sendInTransaction
 	}
+	situation := s.situation()
 	response := send(request)
 	if changesTopics {
 		s.peer.awaitChanges()
 		s.readTopicIDs()
 	}
-	situation := s.situation()
 	s.learn(request, response)
 	return step{fmt.Sprintf("%s v%d", kmsg.NameForKey(request.Key()), s.version), s.flatten(response), s.show(request) + situation}
 }

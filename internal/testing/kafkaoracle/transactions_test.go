@@ -15,8 +15,16 @@ import (
 
 // Transactions have sequences of their own, because Kafka's markers take offsets, and all later offsets would differ.
 
-// transactionEvery says which seeds those are.
-const transactionEvery = 3
+// firstTransactionSeed is above all other seeds.
+const firstTransactionSeed = 100_000
+
+// seedOf gives every third sequence transactions.
+func seedOf(sequence int) uint64 {
+	if sequence%3 == 2 {
+		return uint64(firstTransactionSeed + sequence/3)
+	}
+	return uint64(sequence - sequence/3)
+}
 
 var transactionGenerators = []generator{
 	{key: kmsg.FindCoordinator, weight: 2, make: findTransactionCoordinator, minVersion: 1},
@@ -176,8 +184,14 @@ func (s *player) sendInTransaction(request kmsg.Request) kmsg.Response {
 	}
 	switch out := response.(type) {
 	case *kmsg.InitProducerIDResponse:
+		if result := code.Code(out.ErrorCode); result == code.ProducerFenced || result == code.InvalidProducerEpoch {
+			s.events["a fenced InitProducerId"] = true
+		}
 		s.txn.learnEpoch(out.ErrorCode, out.ProducerID, out.ProducerEpoch)
 	case *kmsg.EndTxnResponse:
+		if out.ErrorCode == 0 && request.(*kmsg.EndTxnRequest).Commit {
+			s.events["a commit"] = true
+		}
 		if s.txn.raisesEpoch {
 			s.txn.learnEpoch(out.ErrorCode, out.ProducerID, out.ProducerEpoch)
 		}

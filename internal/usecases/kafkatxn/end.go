@@ -86,7 +86,7 @@ func (c *Coordinator) endCurrent(t *transaction, p Producer, commit, raises bool
 	}
 	switch {
 	case t.State != Ongoing: // a first batch may still be on its way, and the new epoch fences it
-		t.State, t.Outcome = CompleteAbort, Aborted
+		t.State, t.Outcome, t.Began = CompleteAbort, Aborted, c.now()
 		c.save(t)
 	case commit:
 		t.Committer = p
