@@ -369,7 +369,8 @@ func (s *Service) hastenPops(ctx context.Context, w *clock.Watch) error {
 	}
 	if s.store.Shard.Leads() {
 		s.store.Log.Warn("the clock was set back; popped messages are due that much earlier", "ms", by)
-		if err := s.store.Do(ctx, &entry.EndPops{Back: by}); err != nil {
+		// A node that has lost the lead must not repeat this later: the leases are then those of a leader with another clock.
+		if err := s.store.Do(ctx, &entry.EndPops{Back: by}); err != nil && s.store.Shard.Leads() {
 			return err
 		}
 	}
