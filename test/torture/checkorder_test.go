@@ -144,4 +144,54 @@ var kafkaAnomalies = []anomaly{
 		},
 		why: retention, cause: expires(at(3)), misses: misses{"one offset short": expires(at(2)), "another queue": expires(place{shardA, 1, 3})},
 	},
+	{
+		name: "poll skip over a committed record", rule: "poll skip", feature: "Kafka group", play: func(s *script) {
+			s.topic.features = append(s.topic.features, featureNamed(kafkaTransactionName))
+			before, skipped, after := s.stored(), s.stored(), s.store(s.send(succeeded), at(5))
+			s.consume(before, skipped, after)
+			chain(delivered, before, after)
+		},
+		cause: func(s *script) { chain(delivered, s.messages...) }, // only aborted offsets lie between these
+	},
+	{
+		name: "message at the offset of a transaction that a takeover has lost", rule: "delivered", feature: "Kafka group", play: func(s *script) {
+			lost := s.send(unknown).events[0]
+			lost.step, s.topic.forkedSends = &step{offset: 7}, timeline{lost}
+			s.stored()
+		},
+		why: announcedLoss, cause: func(s *script) { s.topic.forkedSends[0].step.offset = s.messages[1].copies[0].offset },
+		misses: misses{"another partition": func(s *script) {
+			e := s.topic.forkedSends[0]
+			e.step.offset = s.messages[1].copies[0].offset
+			e.place = place{shardA, 1, e.step.offset}
+		}},
+	},
+	{
+		name: "two outputs of an input", rule: "exactly once", feature: kafkaLoopName, play: loops(succeeded, succeeded),
+		why: announcedLoss, cause: forks(shardA, 10, 11), misses: misses{"a crash": strikes(Kills, 10, 11), "a power cut": loses(shardA, 10, 11), "later": forks(shardA, 90, 99)},
+	},
+	{
+		name: "input without an output", rule: "exactly once", feature: kafkaLoopName, play: loops(unknown),
+		why: announcedLoss, cause: forks(shardA, 10, 11), misses: misses{"a crash": strikes(Kills, 10, 11), "later": forks(shardA, 90, 99)},
+	},
+	{
+		name: "output of an unknown commit that nobody has seen", rule: "exactly once", feature: kafkaLoopName, play: loops(unknown),
+		why: retention, cause: retains, misses: misses{"an archive": (*script).archive},
+	},
+	{name: "input whose only output is aborted", rule: "exactly once", feature: kafkaLoopName, play: loops(refused), misses: misses{"retention": retains}},
+}
+
+// loops has the loop handle one input, and send an output for each outcome from second 10 on.
+func loops(outcomes ...outcome) act {
+	return func(s *script) {
+		input := s.stored()
+		s.consume(input)
+		for _, o := range outcomes {
+			output := s.send(o)
+			output.tag, input.loopOutputs = "copy", append(input.loopOutputs, output)
+			if o == succeeded {
+				s.consume(s.store(output, at(int64(len(s.messages)))))
+			}
+		}
+	}
 }

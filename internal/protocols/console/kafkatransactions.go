@@ -15,10 +15,10 @@ import (
 var kafkaTransactionStates = map[string]kit.Phrase{kafkatxn.ShownOpen: "Undecided", kafkatxn.ShownCommitting: "Committing", kafkatxn.ShownAborting: "Aborting"}
 
 // kafkaTransactionTable lists the oldest open transactions of Kafka's producers; nil if there are none.
-func (v *view) kafkaTransactionTable() (ui.Block, error) {
+func (v *view) kafkaTransactionTable() (_ ui.Block, missing []string, _ error) {
 	list, err := v.Deferred.KafkaTransactions(v.ctx, v.caller, manage.Paging{Limit: kit.PageRows})
 	if err != nil || len(list.Items) == 0 {
-		return nil, err
+		return nil, list.Missing, err
 	}
 	t := v.Table("Transactional ID", "State", "Topics", "Began at", "Times out at", "Actions")
 	for i := range list.Items {
@@ -30,7 +30,7 @@ func (v *view) kafkaTransactionTable() (ui.Block, error) {
 		t.Add(kit.Mono(ui.Clip(previewBytes, txn.ID)).WithNote(txn.User), kit.Text(v.T(kafkaTransactionStates[txn.State])),
 			kit.Text(strings.Join(shownTopics(txn.Topics), ", ")).WithNote(v.T("%s sent", kit.Count(txn.Messages))), v.When(txn.Began), v.When(txn.Deadline), kit.Buttons(abort))
 	}
-	return v.Card("Kafka transactions", v.Note("Consumers of these topics wait for each transaction in the queues that it has written to."), t), nil
+	return v.Card("Kafka transactions", v.Note("Consumers of these topics wait for each transaction in the queues that it has written to."), t), list.Missing, nil
 }
 
 func (v *view) abortButton(id string) ui.Link {

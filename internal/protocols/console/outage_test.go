@@ -60,11 +60,13 @@ func startWithout(t *testing.T, down string) *browser {
 	}})
 	m := manage.New(router, manage.Options{})
 	messages := browse.New(router, m)
+	transactions := kafkatxn.New(router, kafkatxn.Options{Histories: func() map[string]int64 { return nil }})
+	running.Go(func() { transactions.Run(t.Context()) })
 	var api *httpapi.API
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) },
 		Manage:   m, Browse: messages, DeadLetters: deadletters.New(router, m, messages),
-		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, kafkatxn.New(router, kafkatxn.Options{})),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, transactions),
 		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m, messages),
 		Approval:  approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -18,7 +20,7 @@ func (v *view) transactions() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	ofKafka, err := v.kafkaTransactionTable()
+	ofKafka, missing, err := v.kafkaTransactionTable()
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +31,8 @@ func (v *view) transactions() (*ui.Page, error) {
 		t.Add(pendingMessageCell(m.Ref, m.ID, m.Keys), topicLink(m.Topic), groupName(m.Group).WithNote(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
 			kit.Buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
-	return v.LivePage("Transactions", "Half messages, XA branches and Kafka transactions that wait for a decision.").Add(v.missing(list.Missing, t),
+	missing = slices.Compact(slices.Sorted(slices.Values(append(missing, list.Missing...))))
+	return v.LivePage("Transactions", "Half messages, XA branches and Kafka transactions that wait for a decision.").Add(v.missing(missing, t),
 		ui.Tiles{v.tile("Half messages", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, ofKafka, prepared,
 		kit.Panel(v.Filters(v.Field("Producer group", "group", "")), v.Continued(t, list.Next, 0))), nil
 }

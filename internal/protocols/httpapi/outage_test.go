@@ -19,7 +19,7 @@ func TestAShardWithoutALeaderIsNamedAndAvoided(t *testing.T) {
 	r := start(t)
 	r.fill(2)
 	r.do("POST /groups", `{"name":"G"}`)
-	o := optionsOn(leader.Options{Control: r.b, Cluster: &leader.Cluster{
+	o := optionsOn(t, leader.Options{Control: r.b, Cluster: &leader.Cluster{
 		Shards: func() []string { return []string{"broker-a", "broker-b"} },
 		Leader: func(name string) broker.Leader { return map[string]broker.Leader{"broker-a": r.b.Leader()}[name] },
 		Borrow: func(string) (*broker.Broker, func()) { return r.b, func() {} },
@@ -47,7 +47,7 @@ func TestReadsAreRepeatedAtTheNextLeader(t *testing.T) {
 	var died atomic.Bool
 	var dying sync.WaitGroup
 	defer dying.Wait()
-	o := optionsOn(leader.Options{Control: r.b, Cluster: &leader.Cluster{
+	o := optionsOn(t, leader.Options{Control: r.b, Cluster: &leader.Cluster{
 		Shards: func() []string { return []string{"broker-a", "broker-b"} },
 		Leader: func(name string) broker.Leader {
 			if name == "broker-a" || died.Swap(false) {
@@ -71,7 +71,7 @@ func TestReadsAreRepeatedAtTheNextLeader(t *testing.T) {
 	defer r.server.Close()
 	for _, target := range []string{
 		"/topics", "/topics/T", "/topics/T/messages", "/topics/T/messages?key=k", "/topics/T/search?text=x", "/messages?key=k", "/groups", "/groups/G",
-		"/dead-letters", "/timers", "/transactions", "/branches", "/clients", "/shards",
+		"/dead-letters", "/timers", "/transactions", "/kafka-transactions", "/branches", "/clients", "/shards",
 	} {
 		require.NotContains(t, r.do("GET "+target, ""), `"missing"`, target)
 	}

@@ -53,7 +53,7 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(t.Context()) })
-	o := optionsOn(leader.Options{Control: b}, 300<<10)
+	o := optionsOn(t, leader.Options{Control: b}, 300<<10)
 	for _, f := range change {
 		f(&o)
 	}
@@ -69,15 +69,19 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 }
 
 // optionsOn makes the services behind an API.
-func optionsOn(shards leader.Options, maxMessageBytes int) Options {
+func optionsOn(t testing.TB, shards leader.Options, maxMessageBytes int) Options {
 	router := leader.New(shards)
+	transactions := kafkatxn.New(router, kafkatxn.Options{Histories: func() map[string]int64 { return nil }})
+	var running sync.WaitGroup
+	running.Go(func() { transactions.Run(t.Context()) })
+	t.Cleanup(running.Wait)
 	m := manage.New(router, manage.Options{})
 	g := gateway.New(gateway.Options{Router: router, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
 	b := browse.New(router, m)
 	return Options{
 		Router: router, Manage: m, Messaging: messaging.New(g, m, b), Config: Config{MaxMessageBytes: maxMessageBytes},
 		Browse: b, DeadLetters: deadletters.New(router, m, b),
-		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, kafkatxn.New(router, kafkatxn.Options{})),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, transactions),
 		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 	}
 }

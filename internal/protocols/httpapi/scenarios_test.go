@@ -41,8 +41,8 @@ var applicable = strings.Fields(`
 
 func TestScenarios(t *testing.T) {
 	t.Parallel()
-	conformance.Run(t, func(_ *testing.T, b *broker.Broker) (func(conformance.Peer) conformance.Client, func()) {
-		server := httptest.NewServer(New(optionsOn(leader.Options{Control: b}, b.Config().MaxMessageBytes)))
+	conformance.Run(t, func(t *testing.T, b *broker.Broker) (func(conformance.Peer) conformance.Client, func()) {
+		server := httptest.NewServer(New(optionsOn(t, leader.Options{Control: b}, b.Config().MaxMessageBytes)))
 		server.Client().Transport.(*http.Transport).MaxIdleConnsPerHost = 64
 		dial := func(conformance.Peer) conformance.Client { return &overHTTP{server: server, b: b} }
 		return dial, func() { server.CloseClientConnections(); server.Close() }

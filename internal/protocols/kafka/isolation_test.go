@@ -22,6 +22,7 @@ import (
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/tools/export"
+	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
@@ -139,6 +140,19 @@ func TestNoReaderGetsAbortedOrOpenRecords(t *testing.T) {
 	check("k=a", "k=b")
 	(&txnProducer{open, r.dial()}).commit()
 	check("k=a", "k=b", "k=c", "k=d")
+}
+
+func TestAnImportStopsAtAbortedRecordsOfItsSource(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	r.dial().create("t", 1).producer("job").send("t", "a").commit().send("t", "aborted").abort().send("t", "b").commit()
+	from := source.New(source.Options{Nameservers: []string{r.nodes[0].Addr()}, Timeout: time.Minute})
+	defer from.Close()
+	brokers, err := from.Brokers(t.Context())
+	require.NoError(t, err)
+	ranges, err := brokers[0].Bounds(t.Context(), "t")
+	require.NoError(t, err)
+	require.ErrorIs(t, brokers[0].Read(t.Context(), ranges, source.Visitor{Message: func(*message.Record, []byte) error { return nil }}), source.ErrAborted)
 }
 
 func TestAbortedRecordsAreNeitherLagNorLost(t *testing.T) {

@@ -362,18 +362,8 @@ func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery,
 
 // hastenPops makes leases expire earlier after the clock was set back.
 func (s *Service) hastenPops(ctx context.Context, w *clock.Watch) error {
-	now := s.store.Now()
-	by := w.Back(now)
-	if by == 0 {
-		return nil
-	}
-	if s.store.Shard.Leads() {
+	return w.StoreStep(s.store.Now(), s.store.Shard.Leads, func(by int64) error {
 		s.store.Log.Warn("the clock was set back; popped messages are due that much earlier", "ms", by)
-		// A node that has lost the lead must not repeat this later: the leases are then those of a leader with another clock.
-		if err := s.store.Do(ctx, &entry.EndPops{Back: by}); err != nil && s.store.Shard.Leads() {
-			return err
-		}
-	}
-	w.Taken(now)
-	return nil
+		return s.store.Do(ctx, &entry.EndPops{Back: by})
+	})
 }

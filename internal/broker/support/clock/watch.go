@@ -33,6 +33,22 @@ func (w *Watch) Back(now int64) int64 {
 	return w.last + time.Since(w.seen).Milliseconds() - now
 }
 
+// StoreStep has a leader store the result of Back. After an error the next call repeats the step, unless the node has lost the lead: the
+// stored times are then those of a leader with another clock.
+func (w *Watch) StoreStep(now int64, leads func() bool, store func(by int64) error) error {
+	by := w.Back(now)
+	if by == 0 {
+		return nil
+	}
+	if leads() {
+		if err := store(by); err != nil && leads() {
+			return err
+		}
+	}
+	w.Taken(now)
+	return nil
+}
+
 // Taken records that the caller has handled the result of Back.
 func (w *Watch) Taken(now int64) {
 	w.last, w.seen, w.since, w.sets = now, time.Now(), time.Time{}, w.clock.sets.Load()
