@@ -19,6 +19,8 @@ const (
 	maxWait = 10 * time.Second
 	// loadGrace is the least time that a new coordinator leaves the producer of an open transaction.
 	loadGrace = 10 * time.Second
+	// maxQueued is the number of unstored changes from which requests are refused.
+	maxQueued = 100_000
 )
 
 // The refusals that clients act on. Package kafka finds their codes by reason and detail.
@@ -36,7 +38,7 @@ type Coordinator struct {
 	life   context.Context //nolint:containedctx // it ends with the term
 	end    context.CancelFunc
 	tasks  panics.Tasks
-	writer *writer
+	writer *records.Writer
 
 	mu           sync.Mutex // guards the following, each transaction, and the start of tasks
 	all          map[string]*transaction
@@ -67,14 +69,18 @@ type Request struct {
 
 func newCoordinator(ctx context.Context, s *Service, term uint64) *Coordinator {
 	c := &Coordinator{
-		Service: s, term: term, writer: newWriter(s.control.Records, s.opts.Log),
+		Service: s, term: term, writer: records.NewWriter(s.control.Records),
 		all: map[string]*transaction{}, byUser: map[string]*list.List{}, pending: map[string]map[Partition]int{},
 	}
 	c.life, c.end = context.WithCancel(s.control.InTerm(ctx, term))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.load()
-	c.spawn(func() { c.writer.run(c.life) })
+	c.spawn(func() {
+		c.writer.Run(c.life, func(err error) {
+			c.opts.Log.Warn("Kafka's transactions wait, because the control shard cannot store their state", "error", err)
+		})
+	})
 	c.spawn(c.maintain)
 	return c
 }
@@ -94,7 +100,7 @@ func (c *Coordinator) load() {
 		if t := open[row.Value.Writer]; t != nil && t.Serial == row.Value.Serial {
 			c.putOffset(t, row.Value)
 		} else {
-			c.writer.addLazily(offsetsRows.Delete(row.Key))
+			c.writer.AddLazily(offsetsRows.Delete(row.Key))
 		}
 	}
 	sortByUse(loaded)
@@ -135,7 +141,7 @@ func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond 
 func (c *Coordinator) save(t *transaction, before ...records.Change) {
 	t.Updated = c.now()
 	c.byUser[t.User].MoveToBack(t.element)
-	t.stored = c.writer.add(append(before, rows.Put(t.id, t.Row))...)
+	t.stored = c.writer.Add(append(before, rows.Put(t.id, t.Row))...)
 }
 
 // change is a step of a request, which runs under the lock. t is nil for an unknown ID. After errEnding, the step is repeated once the
@@ -148,7 +154,7 @@ func (c *Coordinator) update(ctx context.Context, id string, confirm bool, step 
 	ctx, cancel := context.WithTimeout(c.control.InTerm(ctx, c.term), maxWait)
 	defer cancel()
 	for {
-		if c.writer.isFull() {
+		if c.writer.Queued() >= maxQueued {
 			return errNotStored
 		}
 		stored, completed, wrote, err := c.runStep(id, step)

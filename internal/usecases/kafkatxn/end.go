@@ -18,6 +18,9 @@ import (
 // completionWait is how long the answer to a decision waits for the shards, so that the producer usually can read what it has committed.
 const completionWait = time.Second
 
+// retryPause is between two attempts to end a transaction in a shard.
+const retryPause = 100 * time.Millisecond
+
 var errOtherOutcome = refusal.New(refusal.NoTransaction, "the producer has no open transaction, and its last one has not ended that way")
 
 // End commits or aborts the producer's transaction, and returns the producer for the next one. With raises, that has a new epoch (KIP-890).
@@ -210,7 +213,7 @@ func (c *Coordinator) complete(t *transaction, results []broker.Ended) (reset ma
 		c.dropOffset(t, key)
 	}
 	t.offsets = nil
-	c.writer.addLazily(changes...)
+	c.writer.AddLazily(changes...)
 	c.count(t.Outcome)
 	close(t.completed)
 	t.completed = nil

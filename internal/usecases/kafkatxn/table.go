@@ -62,7 +62,7 @@ func (c *Coordinator) isIdleFor(t *transaction, d time.Duration) bool {
 
 func (c *Coordinator) expire(t *transaction) {
 	c.remove(t)
-	c.writer.addLazily(rows.Delete(t.id))
+	c.writer.AddLazily(rows.Delete(t.id))
 }
 
 // makeRoom lets an ID of the user with the most IDs expire if the table is full. A user with far fewer need not wait until that ID is idle,
