@@ -81,6 +81,7 @@ const (
 	PropertyLastAttempt         = "LAST_ATTEMPT"                   // MetaQ only: true if one more failure makes the message a dead letter
 	PropertyError               = "METAQ_ERROR"                    // MetaQ only: the consumer's error from the last attempt
 	PropertyErrorKind           = "METAQ_ERROR_KIND"               // MetaQ only: category of PropertyError, for grouping dead letters
+	PropertyBinding             = "METAQ_BINDING"                  // MetaQ only: the binding that has copied the message to its topic
 	PropertyCRC32               = "__CRC32#"                       // checksum of a record, always the last property
 	PropertyTopicSysFlag        = "__RMQ.TRANSIENT.TOPIC_SYS_FLAG" // the topic's system flags, for the client only; unused by MetaQ
 	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG" // the group's system flags, for the client only; unused by MetaQ

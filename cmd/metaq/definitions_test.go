@@ -58,9 +58,9 @@ func TestDefinitionsMoveIntoAnEmptyCluster(t *testing.T) {
 	content, err := os.ReadFile(allDefinitions)
 	require.NoError(t, err)
 
-	planned := l.says(exitDone, "dry run, nothing was changed: 17 to create, 1 to update", "definitions import --dry-run "+allDefinitions+root)
+	planned := l.says(exitDone, "dry run, nothing was changed: 21 to create, 1 to update", "definitions import --dry-run "+allDefinitions+root)
 	require.Equal(t, empty, l.ok("definitions export"+root))
-	require.Equal(t, planned, l.says(exitDone, "17 created, 1 updated", "definitions import "+allDefinitions+root))
+	require.Equal(t, planned, l.says(exitDone, "21 created, 1 updated", "definitions import "+allDefinitions+root))
 	require.Equal(t, string(content), l.ok("definitions export"+root))
 	require.Empty(t, l.says(exitDone, "nothing differs", "definitions import "+allDefinitions+root))
 	require.Empty(t, l.imports(l.ok("definitions export -o json"+root), root))

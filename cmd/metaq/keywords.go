@@ -36,11 +36,12 @@ var keywordTable = map[string]keywords{
 	"dead-letter --reason": deadLetterReasons,
 	"import MECHANISM":     {mirrorcheck.Plain, mirrorcheck.ScramSHA256, mirrorcheck.ScramSHA512},
 	"message --reason":     deadLetterReasons,
+	"route --type":         {"direct", "fanout", "topic", "headers"},
 }
 
 var (
 	applicationKinds  = keywords{string(approval.Topic), string(approval.Group), string(approval.Producer), string(approval.Subscription)}
-	deadLetterReasons = keywords{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry}
+	deadLetterReasons = keywords{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry, sending.Refused}
 )
 
 func alarmKinds() (kinds keywords) {

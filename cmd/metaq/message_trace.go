@@ -116,6 +116,15 @@ func addJourney(traced []admin.TraceEvent, way *journey.Journey) (events []admin
 		add("", way.Steps)
 	}
 	events = append(events, traced...)
+	for _, c := range way.Copies {
+		e := admin.TraceEvent{Kind: "copied", MessageID: way.ID, Topic: c.Topic, Time: c.Time.UnixMilli(), Outcome: "by binding " + c.Binding}
+		if c.Refused {
+			e.Kind = "refused"
+		}
+		if c.Binding != "" {
+			events = append(events, e)
+		}
+	}
 	for _, path := range way.Groups {
 		if !slices.ContainsFunc(traced, func(e admin.TraceEvent) bool { return e.Group == path.Group }) {
 			add(path.Group, path.Steps)

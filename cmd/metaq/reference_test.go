@@ -54,7 +54,7 @@ func ownFlags(c *cobra.Command) (names []string) {
 
 var (
 	commandLine = regexp.MustCompile(`(?m)(?:^ *|^\S*bin/|\| )metaq (.*)$`)
-	shellWord   = regexp.MustCompile(`'[^']*'|\S+`)
+	shellWord   = regexp.MustCompile(`'[^']*'|"[^"$]*"(?:\s|$)|\S+`)
 )
 
 // commandLines returns the arguments of each call of metaq in a shell script.
@@ -65,7 +65,11 @@ func commandLines(script string) (lines [][]string) {
 			if word == "|" || word == ">" || word == "#" {
 				break
 			}
-			args = append(args, strings.Trim(word, "'"))
+			if quoted, ok := strings.CutPrefix(strings.TrimSpace(word), `"`); ok {
+				args = append(args, strings.TrimSuffix(quoted, `"`))
+			} else {
+				args = append(args, strings.Trim(word, "'"))
+			}
 		}
 		lines = append(lines, args)
 	}

@@ -94,6 +94,24 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "breaker history G", rules: "Group:G=get"},
 	{line: "breaker list", rules: "Cluster:*=get"},
 
+	{line: "topic create U", rules: "Topic:U=create"},
+	{line: "route exchange create X --type fanout", rules: "Exchange:X=create"},
+	{line: "route exchange create Y --type fanout", rules: "Exchange:Y=create"},
+	{line: "route exchange update Y --alternate X", rules: "Exchange:Y=update,sub Exchange:X=pub"},
+	{line: "route exchange delete Y --yes", rules: "Exchange:Y=delete"},
+	{line: "route exchange list", rules: "Exchange:*=list"},
+	{line: "route publish X --body x", rules: "Exchange:X=pub", fails: "no binding"},
+	{line: "route bind T U --name B", rules: "Topic:T=sub Topic:U=pub"},
+	{line: "route show B", rules: "Topic:T=sub"},
+	{line: "route pause B", rules: "Topic:T=sub"},
+	{line: "route resume B", rules: "Topic:T=sub Topic:U=pub"},
+	{line: "route update B --tags paid", rules: "Topic:T=sub Topic:U=pub"},
+	{line: "route consent B", rules: "Topic:U=pub", fails: "the key of shop cannot do this"},
+	{line: "route unbind B --discard --yes", rules: "Topic:T=sub"},
+	{line: "route list", rules: "Cluster:*=get"},
+	{line: "route graph", rules: "Cluster:*=get"},
+	{line: "route explain T", rules: "Cluster:*=get"},
+
 	{line: "bench produce -t T --count 5", rules: "Topic:T=pub"},
 	{line: "bench consume -t T --to-end", rules: "Topic:T=sub Group:metaq-bench=sub"},
 	{line: "bench consume -t T --to-end --pop", rules: "Topic:T=sub Group:metaq-bench*=sub,delete"},
@@ -109,7 +127,7 @@ var commandRights = []struct{ line, rules, fails string }{
 }
 
 func TestEachCommandOnTopicsAndGroupsHasItsRightsListed(t *testing.T) {
-	groups := strings.Fields("message export topic group offset dead-letter timer txn limit breaker")
+	groups := strings.Fields("message export topic group offset dead-letter timer txn limit breaker route")
 	walk(newRoot(io.Discard, io.Discard), func(c *cobra.Command) {
 		path := strings.TrimPrefix(c.CommandPath(), "metaq ")
 		if c.Flags().Lookup("server") != nil && slices.Contains(groups, strings.Fields(path)[0]) {

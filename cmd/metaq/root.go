@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/kubernetescmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/limitcmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/routecmd"
 )
 
 func newRoot(stdout, stderr io.Writer) *cobra.Command {
@@ -69,6 +70,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newMessage(),
 		newOffset(),
 		newOutbox(),
+		routecmd.New(),
 		newServer(),
 		newSizing(),
 		newTimer(),

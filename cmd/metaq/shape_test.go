@@ -2,7 +2,11 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -45,6 +49,10 @@ var pendingStates = []pendingState{
 		name: "leased", inventory: []string{"Leases"}, shown: "not acknowledged of group @ on broker-b: 1", inQueue: true,
 		plant: []string{sendLast, "POST /topics/@/receive?group=@&shard=broker-b&wait=10s&invisible=1h"}, finish: []string{skipAll},
 	},
+	{
+		name: "unforwarded", inventory: []string{"Unforwarded messages"}, shown: "messages that are not forwarded by binding @ on broker-b: 1", inQueue: true, purged: true,
+		plant: []string{"topic create @-copies --broker broker-a", "route bind @ @-copies --name @ --paused", sendLast, skipAll}, finish: []string{"route resume @"},
+	},
 	{name: "delayed", inventory: []string{"Timers"}, shown: "delayed messages on broker-b: 1", plant: []string{sendLast + " --delay 1h"}},
 	{
 		name: "half", inventory: []string{"Half messages"}, shown: "open transactions on broker-b: 1", inQueue: true,
@@ -65,7 +73,7 @@ var pendingStates = []pendingState{
 var statesOutsideThePlan = map[string]string{
 	"XA branches": "they refuse a deletion themselves", "Spools": "they are kept for an operator", "Imports": "the source has the messages",
 	"Sequences": "a plan lists Kafka's partitions, see package kafka", "Open Kafka transactions": "package kafka plays them",
-	"Aborted offsets": "nothing of them is pending, see package kafka",
+	"Aborted offsets": "nothing of them is pending, see package kafka", "Marks of copies": "nothing of them is pending",
 }
 
 func TestThePlanCoversTheInventory(t *testing.T) {
@@ -199,6 +207,7 @@ var shownInRemoval = map[string]string{
 	"ungrouped": "1 messages of topic @ have no consumer group", "leased": "1 messages of topic @ are not consumed by group @",
 	"delayed": "1 delayed messages are not due yet", "half": "1 transactions are not decided",
 	"dead": "1 dead letters of group @ are neither", "kept": "topic @ is kept longer than the log",
+	"unforwarded": "1 messages of topic @ are not forwarded by binding @",
 }
 
 // endPending ends the state as an operator would.
@@ -270,7 +279,8 @@ func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
 	require.Eventually(t, func() bool {
 		var status archival.ArchiveStatus
 		l.json("archive status", &status)
-		return status.RetainedBytes > 0
+		_, err := os.Stat(filepath.Join(l.data, "broker-a", "log", "00000000000000000000")) // the log drops it some time after its messages are copied
+		return status.RetainedBytes > 0 && errors.Is(err, fs.ErrNotExist)
 	}, time.Minute, 20*time.Millisecond)
 	l.ok("message send -t audit --body logged")
 	for _, shorter := range []string{"48h", ""} {

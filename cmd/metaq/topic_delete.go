@@ -38,6 +38,8 @@ func newTopicDelete() *cobra.Command {
 		what := "delete topic " + args[0] + " and all its messages"
 		if *broker != "" {
 			what += " on " + *broker
+		} else {
+			what += " and bindings"
 		}
 		if err := cli.Confirm(cmd, *yes, what); err != nil {
 			return err

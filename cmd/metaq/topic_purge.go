@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,7 +37,7 @@ func newTopicPurge() *cobra.Command {
 					return err
 				}
 				cli.Done(cmd, "%s", describePurge(&t))
-				return printPlan(ctx, cmd, api.Do, args[0], "")
+				return printPlan(ctx, cmd, api.Do, args[0], "", manage.PendingBinding)
 			}
 			var purged manage.Purged
 			if err := api.Do(ctx, http.MethodPost, cli.Path("topics", args[0], "purge"), nil, &purged); err != nil {
@@ -58,12 +59,15 @@ func describePurge(t *manage.Topic) string {
 	return deleted + " would be deleted; leases, delayed messages, open transactions and dead letters would stay"
 }
 
-// printPlan says what is pending in a topic on one shard, or on all.
-func printPlan(ctx context.Context, cmd *cobra.Command, do func(ctx context.Context, method, path string, in, out any) error, topic, shard string) error {
+// printPlan says what is pending in a topic on one shard, or on all. It leaves out the kinds that the change does not concern.
+func printPlan(ctx context.Context, cmd *cobra.Command, do func(ctx context.Context, method, path string, in, out any) error, topic, shard string,
+	unconcerned ...manage.PendingKind,
+) error {
 	var plan manage.Plan
 	if err := do(ctx, http.MethodGet, cli.Path("topics", topic, "plan")+"?shard="+url.QueryEscape(shard), nil, &plan); err != nil {
 		return err
 	}
+	plan.Pending = slices.DeleteFunc(plan.Pending, func(p manage.Pending) bool { return slices.Contains(unconcerned, p.Kind) })
 	cli.DoneLines(cmd, cli.ShowNames(cmd, "nothing was changed; "+describePending(plan)))
 	return nil
 }

@@ -76,6 +76,15 @@ groups:
         expr: max by (job, shard) (metaq_kafka_transaction_oldest_age_seconds) > 300
         labels: {severity: warning}
         annotations: {summary: "A Kafka transaction holds up consumers on shard {{ $labels.shard }}; run metaq txn kafka list."}
+      - alert: MetaQBindingStopped
+        expr: max by (job, binding) (metaq_binding_stopped) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The copies of binding {{ $labels.binding }} wait; run metaq route list."}
+      - alert: MetaQBindingNearRetention
+        expr: max by (job, binding) (metaq_binding_retention_use_ratio) > 0.5
+        labels: {severity: critical}
+        annotations: {summary: "Retention may soon delete messages that binding {{ $labels.binding }} has not forwarded; run metaq route list."}
       - alert: MetaQDelayedMessagesLate
         expr: metaq_timer_overdue_seconds > 10
         for: 5m

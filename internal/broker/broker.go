@@ -47,6 +47,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/longpoll"
 	"github.com/metaqio/metaq/internal/broker/support/pool"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/routed"
 	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
 	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -138,6 +139,7 @@ type Broker struct {
 	Salvager *salvaging.Service
 	Breakers *breaker.Service
 	Spooled  *spooled.Service
+	Routed   *routed.Service
 	Branches *branches.Service
 	Archive  *archiving.Service
 	Barriers *barrier.Service
@@ -264,6 +266,7 @@ func (b *Broker) assemble(o *Options) {
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
 	b.sending.Blocked = b.Breakers.Blocks
 	b.Spooled = spooled.New(st, reg, b.Records, b.sending, m)
+	b.Routed = routed.New(st, reg, b.Records, b.sending, m)
 	b.letters = letters.NewLedger(st, b.Records)
 	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters, b.Breakers)
 	b.replies = replies.New(st, b.Clients, b.sending, m)

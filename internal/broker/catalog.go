@@ -34,6 +34,20 @@ func (b *Broker) ChangedTopics(since int64) (names []string, next int64, complet
 	return names, b.store.Journal.End(), complete
 }
 
+// ChangedRecords is ChangedTopics for the keys of records, by table.
+func (b *Broker) ChangedRecords(since int64) (keys map[string][]string, next int64, complete bool) {
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	changes, complete := b.store.Journal.Since(since)
+	keys = map[string][]string{}
+	for _, c := range changes {
+		if c.Kind == entry.KindPutRecord {
+			keys[c.Scope] = append(keys[c.Scope], c.Name)
+		}
+	}
+	return keys, b.store.Journal.End(), complete
+}
+
 // CheckFormat fails while a node of the cluster cannot read a data format.
 func (b *Broker) CheckFormat(format int) error { return b.store.CheckFormat(format) }
 

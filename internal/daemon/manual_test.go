@@ -22,7 +22,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
-		"kafka-transactions", "kafka-transaction-offsets",
+		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
 	}
 	ci, err := os.ReadFile("../../.ci/run")
 	require.NoError(t, err)

@@ -29,7 +29,7 @@ const leaderStreams = "leader"
 // openAPI creates the router to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
-	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf}
+	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Bindings: bindings{n}}
 	if n.cluster != nil {
 		admin.ForgetShard = n.forgetShard
 		o.Cluster = &leader.Cluster{
@@ -54,13 +54,14 @@ func (n *Server) openAPI() {
 	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool, MayUseSequences: n.mayUseSequences, Log: n.log})
 	n.openProtocols(gate)
 	messages := messaging.New(gate, n.manage, n.browse)
+	n.openRouting(messages)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	n.backups = n.openBackups()
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
 		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred,
-		Imports: n.importService, Topology: n.topology,
+		Imports: n.importService, Topology: n.topology, Routing: n.routing,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.authenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,

@@ -80,7 +80,7 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	if n.cluster != nil {
 		node.Name = n.cluster.Self().Address
 	}
-	node.Spool = n.spool.Sample()
+	node.Spool, node.Bindings = n.spool.Sample(), n.forwarder.Sample()
 	if counts != nil { // else the disk hangs
 		node.Standby = n.standby()
 	}

@@ -327,7 +327,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 // classicOptions returns the options that the classic protocol handlers of all shards share.
 func (n *Server) classicOptions(shard string) classic.Options {
 	o := classic.Options{NameServer: nameServerAdapter{n.names}, Failures: &n.frontends.failures, Log: n.log}
-	o.Admin.SetOnShard, o.Admin.Started = n.setOnShard, n.started
+	o.Admin.SetOnShard, o.Admin.Started, o.Admin.Publish = n.setOnShard, n.started, n.publish
 	o.Proxy.Memory = n.memory
 	o.Access = func() *access.Service { return n.access } // the handler is created before n.access
 	o.Admin.Describe = func() []protocol.Setting { return n.describeShard(shard) }
@@ -413,6 +413,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("resends", n.deadLetters.RunResends)
 	g.Add("resizes", n.manage.RunResizes)
 	g.Add("Kafka's transactions", n.kafkaTransactions.Run)
+	g.Add("bindings", n.routing.Run)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
@@ -420,6 +421,7 @@ func (n *Server) run(ctx context.Context) error {
 	}
 	if n.cluster == nil {
 		g.Add("imports", n.registerImportedControl)
+		g.Add("forwarder", n.forwardControl)
 	}
 	g.Add("http", n.http.Run)
 	g.Add("monitor", n.runMonitor)

@@ -19,7 +19,7 @@ func (n *Server) openShards(folder string) {
 	n.host = shards.New(shards.Options{
 		Node: n.cluster, Router: n.router, Control: n.broker, Classic: n.classicHandler, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
 		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, ClassicOptions: n.shardClassicOptions,
-		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Requests: n.requests, Log: n.log,
+		Added: n.addRoutes, Dropped: n.names.DropShard, Forward: n.forwarder.Lead, Register: n.registerShard, Requests: n.requests, Log: n.log,
 		Refresh: func() { n.followOverrides(); n.templateChanged() },
 	})
 	n.closers = append(n.closers, n.host.Close)

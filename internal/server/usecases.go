@@ -9,6 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
 	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
@@ -18,6 +20,8 @@ type useCases struct {
 	browse            *browse.Service
 	deadLetters       *deadletters.Service
 	deferred          *deferred.Service
+	forwarder         *forwarder.Service
+	routing           *routing.Service
 	importService     *imports.Service
 	kafkaTransactions *kafkatxn.Service
 	topology          *topology.Service

@@ -20,10 +20,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/message"
 )
@@ -69,6 +72,7 @@ func stateKinds() map[string]stateKind {
 		"Timers": timerKind(), "Half messages": halfKind(), "XA branches": branchKind(), "Leases": leaseKind(), "Dead letters": letterKind(), "Imports": importKind(),
 		"Sequences": sequenceKind(), "Archived messages": archiveKind(), "Retained messages": retainedKind(),
 		"Open Kafka transactions": openTransactionKind(), "Aborted offsets": abortedKind(),
+		"Unforwarded messages": unforwardedKind(), "Marks of copies": markKind(),
 	}
 }
 
@@ -220,6 +224,76 @@ func letterKind() stateKind {
 		has:    func(n *node) bool { return n.countLetters("billing") == 1 },
 		finish: func(n *node) { n.runOwn("", "dead-letter", "dismiss", "--group=billing", "--from=earliest", "--yes") },
 	}
+}
+
+// unforwardedKind has a message that was copied, and one that waits for its paused binding. The lag may count both, because a new
+// leader begins at the last saved cursor.
+func unforwardedKind() stateKind {
+	const topic = "routed"
+	pause := func(n *node, paused bool) {
+		n.do(http.MethodPatch, "/bindings/"+topic, routing.BindingChange{Paused: &paused}, nil)
+	}
+	return stateKind{
+		topic: topic, blocks: "messages of topic routed are not forwarded by binding routed",
+		prepare: func(n *node) {
+			n.bindThroughExchange(topic)
+			n.forward(topic, "copied")
+			pause(n, true)
+		},
+		plant: func(n *node) { n.sendTo(stateShard, topic, "waiting", 0) },
+		has: func(n *node) bool {
+			lag := int64(-1)
+			eventually(n.t, func() error { // after a restart, the binding first has to learn which copies are stored
+				lag = n.lagOf(topic)
+				return errorUnless(lag <= 1, "the lag counts a message that is copied")
+			})
+			return lag == 1 && len(n.read(topic)) == 2 && len(n.read(copiesOf(topic))) == 1
+		},
+		finish: func(n *node) {
+			pause(n, false)
+			eventually(n.t, func() error { return errorUnless(n.lagOf(topic) == 0, "the binding is behind") })
+			require.ElementsMatch(n.t, []string{"copied", "waiting"}, slices.Collect(maps.Values(n.read(copiesOf(topic)))))
+		},
+	}
+}
+
+// markKind has a message that was copied. Without the mark of that, its binding copies it again.
+func markKind() stateKind {
+	const topic = "marked"
+	return stateKind{
+		topic:   topic,
+		prepare: func(n *node) { n.bindThroughExchange(topic) },
+		plant:   func(n *node) { n.forward(topic, "once") },
+		has:     func(n *node) bool { return n.lagOf(topic) == 0 && len(n.read(copiesOf(topic))) == 1 },
+		finish:  func(*node) {},
+	}
+}
+
+func copiesOf(topic string) string { return topic + "-copies" }
+
+// bindThroughExchange leads a topic to one in the control shard. The exchange and the first binding have the topic's name.
+func (n *node) bindThroughExchange(topic string) {
+	exchange, copies := graph.ExchangeNode(topic), copiesOf(topic)
+	n.putTopic(copies, admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead | admin.PermWrite, Attributes: map[string]string{entry.AttributeShard: shardNames[0]}})
+	n.do(http.MethodPost, "/exchanges", graph.Exchange{Name: topic, Type: graph.Fanout}, nil)
+	n.do(http.MethodPost, "/bindings", graph.Definition{Name: copies, From: exchange, To: graph.Node(copies)}, nil)
+	n.do(http.MethodPost, "/bindings", graph.Definition{Name: topic, From: graph.Node(topic), To: exchange}, nil)
+}
+
+// forward sends the first message of a topic, and waits for its copy.
+func (n *node) forward(topic, body string) {
+	n.sendTo(stateShard, topic, body, 0)
+	n.awaitMessages(copiesOf(topic), 1)
+}
+
+// lagOf returns -1 if the binding does not exist, or its lag is not known yet.
+func (n *node) lagOf(binding string) int64 {
+	var b routing.Binding
+	err := n.api().Do(n.t.Context(), http.MethodGet, "/bindings/"+binding, nil, &b)
+	if err != nil || len(b.Missing) > 0 || b.State == routing.Starting {
+		return -1
+	}
+	return b.Lag
 }
 
 // importedShard is that of an import whose source is never asked.

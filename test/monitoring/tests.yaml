@@ -49,3 +49,33 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: C, consumer_group: G}
             exp_annotations: {summary: "A message has waited ten minutes for group G."}
+
+  - name: a binding fires once if any node reports it as stopped for long
+    interval: 1m
+    input_series:
+      - {series: 'metaq_binding_stopped{job="metaq",instance="n1",binding="eu"}', values: 1+0x10}
+      - {series: 'metaq_binding_stopped{job="metaq",instance="n2",binding="eu"}', values: 0+0x10}
+      - {series: 'metaq_binding_stopped{job="metaq",instance="n3",binding="eu"}', values: 1+0x10}
+      # This one waits for an election.
+      - {series: 'metaq_binding_stopped{job="metaq",instance="n1",binding="us"}', values: 1 1 0+0x8}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MetaQBindingStopped, exp_alerts: []}
+      - eval_time: 6m
+        alertname: MetaQBindingStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, job: metaq, binding: eu}
+            exp_annotations: {summary: "The copies of binding eu wait; run metaq route list."}
+
+  - name: a binding fires at once when half of the retention is used on any node
+    interval: 1m
+    input_series:
+      - {series: 'metaq_binding_retention_use_ratio{job="metaq",instance="n1",binding="eu"}', values: 0.3 0.5 0.6 0}
+      - {series: 'metaq_binding_retention_use_ratio{job="metaq",instance="n2",binding="eu"}', values: 0.3+0x3}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: MetaQBindingNearRetention, exp_alerts: []}
+      - eval_time: 2m
+        alertname: MetaQBindingNearRetention
+        exp_alerts:
+          - exp_labels: {severity: critical, job: metaq, binding: eu}
+            exp_annotations: {summary: "Retention may soon delete messages that binding eu has not forwarded; run metaq route list."}
+      - {eval_time: 3m, alertname: MetaQBindingNearRetention, exp_alerts: []}

@@ -101,7 +101,7 @@ func (a *actor) checkIdle() error {
 			return fmt.Errorf("%s still lists %v", list, items[i])
 		}
 	}
-	return nil
+	return a.checkBindingsIdle()
 }
 
 func (t *topic) isNamedIn(item map[string]any) bool {
@@ -115,6 +115,9 @@ func (a *actor) audit() error {
 		if err := a.readDeadLetters(g); err != nil {
 			return err
 		}
+	}
+	if err := a.auditDestinations(); err != nil {
+		return err
 	}
 	copies, starts, err := a.readTopic(a.ctx, "")
 	if err != nil {
@@ -157,49 +160,60 @@ func (a *actor) snapshot() (messages []*message) {
 
 // readTopic returns the places of all messages by number, and the first offsets above 0. It reads one shard, or all for "".
 func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]place, starts []place, err error) {
+	copies = map[int][]place{}
+	starts, err = a.readQueues(ctx, a.topic.name, shard, a.mayHide, func(stored *admin.Message, at place) {
+		if m := a.identify(stored.Body, stored.Properties[paddingProperty]); m != nil && a.belongs(m) {
+			copies[m.number] = append(copies[m.number], at)
+		}
+	})
+	return copies, starts, err
+}
+
+var errNoQueue = errors.New("the route has no queue to read")
+
+// readQueues visits the messages of a topic in one shard, or in all for "", and returns the first offsets above 0.
+func (a *actor) readQueues(ctx context.Context, name, shard string, mayHide func(gaps int) bool, visit func(*admin.Message, place)) (starts []place, _ error) {
 	reader, err := a.connectReader()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer func() { _ = reader.Close() }() // it has only read
-	route, err := reader.Route(ctx, a.topic.name)
+	route, err := reader.Route(ctx, name)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	queues := slices.DeleteFunc(route.ReadQueues(), func(q admin.Queue) bool { return shard != "" && q.Broker != shard })
 	if len(queues) == 0 {
-		return nil, nil, errors.New("the route has no queue to read")
+		return nil, errNoQueue
 	}
-	copies = map[int][]place{}
 	gaps := 0
 	for _, q := range queues {
 		start := place{shard: q.Broker, queue: int(q.ID)}
 		for page := (admin.Pulled{Max: 1}); page.Next < page.Max; {
 			next := page.Next
 			if page, err = reader.Pull(ctx, q, next, 1000, "*", 0); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 			if page.Next == next && next < page.Max && !period.Sleep(ctx, time.Second) { // an open transaction holds up the queue
-				return nil, nil, ctx.Err()
+				return nil, ctx.Err()
 			}
 			start.offset = page.Min
-			for _, stored := range page.Messages {
+			for i := range page.Messages {
+				stored := &page.Messages[i]
 				at := place{q.Broker, int(q.ID), stored.Offset}
 				gaps += int(stored.Offset - next)
-				if stored.Offset < next || !a.mayHide(gaps) {
-					a.fail("offsets", nil, "%s has a gap before %s", a.topic, at)
+				if stored.Offset < next || !mayHide(gaps) {
+					a.fail("offsets", nil, "%s has a gap before %s", name, at)
 				}
 				next = stored.Offset + 1
-				if m := a.identify(stored.Body, stored.Properties[paddingProperty]); m != nil && a.belongs(m) {
-					copies[m.number] = append(copies[m.number], at)
-				}
+				visit(stored, at)
 			}
 		}
 		if start.offset > 0 {
 			starts = append(starts, start)
 		}
 	}
-	return copies, starts, nil
+	return starts, nil
 }
 
 // mayHide reports whether aborted records may have so many offsets of the topic.

@@ -62,6 +62,9 @@ func check(h *history, t *topic) *checker {
 		c.groups[g].checkHandlingOrder()
 		c.excuseAny("delivered", expiredCopy, c.groups[g].unusedCopies())
 	}
+	for _, d := range t.destinations {
+		c.checkDestination(d)
+	}
 	return c
 }
 

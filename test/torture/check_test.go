@@ -25,7 +25,7 @@ type anomaly struct {
 
 type misses map[string]act
 
-var anomalies = slices.Concat(storageAnomalies, removalAnomalies, deliveryAnomalies, repeatAnomalies, orderAnomalies, kafkaAnomalies, toolAnomalies, shapeAnomalies)
+var anomalies = slices.Concat(storageAnomalies, removalAnomalies, deliveryAnomalies, repeatAnomalies, orderAnomalies, kafkaAnomalies, toolAnomalies, shapeAnomalies, routingAnomalies)
 
 func (a anomaly) checkWith(further act) (brokenRules []string, _ Coverage) {
 	s := newScript(a.kind, a.feature)
@@ -81,10 +81,16 @@ var sentences = map[excuse]string{
 	startingNode:   "has just started keeps its old access rules",
 }
 
+// routingSentences extend excuses to the copies of bindings.
+var routingSentences = []string{"Retention does not wait for a binding", "give a destination two copies. A takeover with a salvage may do so too"}
+
 func TestEachExcuseHasASentenceAndANearMiss(t *testing.T) {
 	manual := strings.Join(strings.Fields(string(must(os.ReadFile("../../docs/operations/guarantees.md")))), " ")
 	declared := regexp.MustCompile(`excuse = "(.+)"`).FindAllSubmatch(must(os.ReadFile("excuse.go")), -1)
 	require.Len(t, declared, len(sentences))
+	for _, sentence := range routingSentences {
+		require.Contains(t, manual, sentence)
+	}
 	for why, sentence := range sentences {
 		require.Contains(t, manual, sentence, "the guarantees do not allow the excuse %q", why)
 		require.True(t, slices.ContainsFunc(anomalies, func(a anomaly) bool { return a.why == why }), "no anomaly tests the excuse %q", why)

@@ -14,7 +14,7 @@ var maxExcused = map[string]int{
 	"key order": 40, "handled in order": 10, "order across queues": 70, "send order": 5, "poll order": 10, "poll skip": 35,
 	"delivered": 30, "dead letter": 70, "reset": 45, "not early": 15, "lease": 50, "acknowledged": 65, "duplicate": 80,
 	"XA": 5, "rules": 5, "loss": 10, "backup": 50, "export": 25, "archive": 2, "import": 0, "takeover": 0, "drain": 0,
-	"purge": 40, "shrink": 50, "exactly once": 15,
+	"purge": 40, "shrink": 50, "exactly once": 15, "routed": 30, "routed once": 15, "routed in order": 15,
 }
 
 // Coverage counts the cases of each rule by their excuse. A case is excused if it would have passed with a wrong result.

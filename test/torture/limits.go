@@ -27,6 +27,11 @@ func limitTemporarily(a *actor) {
 	if path != topicLimit {
 		e.traits &^= Throttles
 	}
+	a.interrupt(e, path, set, lift)
+}
+
+// interrupt records an operation that sets something, and lifts it after a while.
+func (a *actor) interrupt(e *event, path string, set, lift func() error) {
 	_ = a.record(e, func() error { // until reports a failure
 		if a.until("set "+path, set) {
 			period.Sleep(a.load, a.upTo(operationPause))

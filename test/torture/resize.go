@@ -135,16 +135,21 @@ func (r *resizeSteps) keepsOrder(key string, first, second *event, before, after
 	return false
 }
 
+// keptAcrossQueues reports whether two messages with one key are in different queues, and the topic's resize promises their order.
+func (c *checker) keptAcrossQueues(earlier, later *message, before, after place) bool {
+	first, second := earlier.find(sent, nil), later.find(sent, nil)
+	return len(first) == 1 && len(second) == 1 && first[0].outcome == succeeded && first[0].note == second[0].note && before.known() && after.known() &&
+		!before.sameQueue(after) && c.topic.resized.keepsOrder(later.key, first[0], second[0], before, after)
+}
+
 // checkOrderAcrossQueues requires that an ordered group begins a message only after it has handled the one before it, which a resize has left in another queue.
 func checkOrderAcrossQueues(c *checker, m *message) {
 	if c.topic.resized == nil || m.follows == nil {
 		return
 	}
-	first, second := m.follows.find(sent, nil), m.find(sent, nil)
 	before, whyBefore := c.firstPlace(m.follows)
 	after, whyAfter := c.firstPlace(m)
-	if len(first) != 1 || len(second) != 1 || first[0].outcome != succeeded || first[0].note != second[0].note || !before.known() || !after.known() ||
-		before.sameQueue(after) || !c.topic.resized.keepsOrder(m.key, first[0], second[0], before, after) {
+	if !c.keptAcrossQueues(m.follows, m, before, after) {
 		return
 	}
 	resize := c.queueChanges.where(having(Resizes))[0]
@@ -152,7 +157,7 @@ func checkOrderAcrossQueues(c *checker, m *message) {
 		if begun := m.find(handled, g); g.ordered && !g.unlocked && begun != nil && g.subscribes(m.follows) {
 			c.groups[g].checkHandledBefore("order across queues", m.follows, m, cmp.Or(
 				whyBefore, whyAfter, announcedLoss.when(c.losses.overlaps(resize.start, begun[0].start)),
-				changedQueues.when(c.queueChanges.where(having(MovesKeys)).overlaps(min(resize.start, first[0].start)-routeAge, begun[0].start)),
+				changedQueues.when(c.queueChanges.where(having(MovesKeys)).overlaps(min(resize.start, m.follows.find(sent, nil)[0].start)-routeAge, begun[0].start)),
 			))
 		}
 	}

@@ -17,14 +17,15 @@ const maxProducers, maxGroups, membersOfGroup, initialQueues = 4, 3, 2, 2
 
 // topic is one incarnation of a topic, with its producers and groups.
 type topic struct {
-	run        *run
-	name       string
-	born       time.Duration // tells incarnations apart
-	attributes map[string]string
-	retained   bool // if it is kept for ever, the disks keep it, and so its retries and dead letters
-	features   []*feature
-	groups     []*group
-	server     string // the single server that has the topic; empty for the cluster
+	run          *run
+	name         string
+	born         time.Duration // tells incarnations apart
+	attributes   map[string]string
+	retained     bool // if it is kept for ever, the disks keep it, and so its retries and dead letters
+	features     []*feature
+	groups       []*group
+	destinations []*destination
+	server       string // the single server that has the topic; empty for the cluster
 
 	// The following are guarded by the history's lock.
 	messages    []*message
@@ -70,6 +71,7 @@ func (r *run) newTopic(name string) *topic {
 	for _, f := range consumers {
 		t.groups = append(t.groups, newGroups(t, f)...)
 	}
+	t.destinations = newDestinations(t)
 	return t
 }
 
@@ -94,6 +96,7 @@ func (t *topic) play(load context.Context) bool {
 	defer members.Wait()
 	defer end()
 	members.Go(func() { auditor.auditRemovals(life) })
+	members.Go(func() { auditor.watchBindings(life) })
 	for _, g := range t.groups {
 		for _, member := range g.members {
 			members.Go(func() { g.playMember(life, member) })
@@ -137,6 +140,9 @@ func (a *actor) createTopic() error {
 	for _, g := range t.groups {
 		created = created && a.create("/groups", g.name, g.definition()) && a.setFirstOffsets(g)
 	}
+	for _, d := range t.destinations {
+		created = created && a.createDestination(d)
+	}
 	if !created {
 		return errPending
 	}
@@ -154,9 +160,9 @@ func (a *actor) create(collection, name string, definition any) bool {
 	})
 }
 
-// deleteTopic deletes a topic with its groups.
+// deleteTopic deletes a topic with its groups and destinations.
 func (a *actor) deleteTopic(t *topic) {
-	paths := []string{t.path()}
+	paths := append(t.destinationPaths(), t.path())
 	for _, g := range t.groups {
 		paths = append(paths, g.path()+"?topics=true")
 	}

@@ -22,6 +22,31 @@ func (r *Routes) registered(ctx context.Context) (map[string]string, error) {
 	return addrs, err
 }
 
+// AnyBroker returns a connection to a broker, for a request that each can serve. It stays with one for as long as that can be reached.
+func (r *Routes) AnyBroker(ctx context.Context) (*Link, error) {
+	if last := r.anyBroker.Load(); last != nil {
+		if k, err := r.links.Get(ctx, *last); err == nil {
+			return k, nil
+		}
+	}
+	addrs, err := r.registered(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = fmt.Errorf("%w: no broker is registered with %s", ErrUnavailable, r.Servers()[0])
+	for _, addr := range addrs {
+		var k *Link
+		if k, err = r.links.Get(ctx, addr); err == nil {
+			r.anyBroker.Store(&addr)
+			return k, nil
+		}
+	}
+	return nil, err
+}
+
+// ForgetBroker has AnyBroker choose again.
+func (r *Routes) ForgetBroker() { r.anyBroker.Store(nil) }
+
 // Ping returns nil as soon as a name server and one of its brokers have answered.
 func (r *Routes) Ping(ctx context.Context) error {
 	addrs, err := r.registered(ctx)

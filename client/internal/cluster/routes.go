@@ -47,6 +47,8 @@ type Routes struct {
 	changed func(topic string)
 	running sync.WaitGroup
 
+	anyBroker atomic.Pointer[string] // the address that AnyBroker has chosen
+
 	mu      sync.RWMutex
 	by      map[string]*Route
 	brokers map[string]*Broker

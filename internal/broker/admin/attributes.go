@@ -53,6 +53,7 @@ var topicAttributes = map[string]attribute{
 	retention.AttributeTombstoneTime:  {text: true, stored: storedDuration},
 
 	sending.AttributeMaxTransactionTime: {text: true, stored: storedDuration},
+	sending.AttributeOrderProperty:      {text: true},
 
 	limitconfig.Messages:   {text: true, stored: storedLimit(limitconfig.Messages)},
 	limitconfig.Bytes:      {text: true, stored: storedLimit(limitconfig.Bytes)},

@@ -23,10 +23,10 @@ func (a *Admin) Dismiss(ctx context.Context, group string, list []letters.Letter
 	return n, err
 }
 
-// AdmitResend requires an administrator for resending messages that were refused from a spool, because such messages bypass their topic's
-// rules.
+// AdmitResend requires an administrator for resending messages that were refused from a spool or a binding, because such messages
+// bypass their topic's rules.
 func (a *Admin) AdmitResend(group string) error {
-	if group != letters.SpoolGroup {
+	if !letters.ReturnsToTopics(group) {
 		return nil
 	}
 	return a.f.Store.Admit(&a.caller.Identity, admission.RecoverShard, admission.Shard.Any())

@@ -28,6 +28,8 @@ const (
 	CreateOrChange // a topic or group, by one request of the classic protocol
 	Delete         // a topic or group
 	ChangeOffsets  // reset, clone, delete
+	Bind           // a topic or exchange to a destination; change, pause or remove one's own binding
+	Consent        // to a binding that leads to the resource
 	Redeliver      // resend dead letters, have a consumer process a message
 	Intervene      // end or resume a transaction, or recall a delayed message, on behalf of the producer
 	Operate        // change nodes, leaders and routes; clean up the log
@@ -87,6 +89,8 @@ var requirements = [...]requirement{
 	CreateOrChange: {role: Operator, verbs: create},
 	Delete:         {role: Operator, verbs: remove},
 	ChangeOffsets:  {role: Operator, verbs: update},
+	Bind:           {role: Developer, verbs: sub, messages: true},
+	Consent:        {role: Administrator, owner: Developer},
 	Redeliver:      {role: Operator, verbs: sub | update},
 	Intervene:      {role: Operator, verbs: update},
 	Operate:        {role: Operator, verbs: update},

@@ -56,7 +56,7 @@ func (s *State) findObjection(id *Identity, action Action, on *Resource) (o obje
 	if id.readsAsTool(action, on) && len(on.Topic) > 0 && p.custom.kinds[Group].names[toolsGroup] == nil {
 		on = &Resource{Kind: Topic, Name: on.Topic} // the group needs no rule of its own
 	}
-	a := authorizer{s: s, p: p, user: id.User, from: id.Addr.Addr().Unmap().WithZone(""), messages: need.messages}
+	a := authorizer{s: s, p: p, user: id.User, from: id.source(), messages: need.messages}
 	m := a.request(action, on)
 	return objection{NoRight, m}, !m.none()
 }

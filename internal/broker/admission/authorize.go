@@ -50,6 +50,8 @@ func (a *authorizer) request(action Action, on *Resource) missingRight {
 			return m
 		}
 		return a.topic(need, on.Topic, on.Name)
+	case on.Kind == Exchange:
+		return a.resource(need, Exchange, on.Name, nil)
 	case on.Kind == TransactionalID && a.namesID(need, on.Name):
 		return a.resource(need, TransactionalID, on.Name, nil)
 	case on.Kind == TransactionalID && action == Send && !a.usesAny(pub|sub):
@@ -157,7 +159,7 @@ func (a *authorizer) retries(need verbs, name, group []byte) missingRight {
 
 // usesAny reports whether the user may publish, or consume, anything.
 func (a *authorizer) usesAny(need verbs) bool {
-	if (a.p.custom.kinds[Topic].allowed|a.p.defaults.kinds[Topic].allowed)&need != 0 {
+	if (a.p.custom.kinds[Topic].allowed|a.p.defaults.kinds[Topic].allowed|a.p.custom.kinds[Exchange].allowed|a.p.defaults.kinds[Exchange].allowed)&need != 0 {
 		return true
 	}
 	owner := a.grantee()

@@ -41,7 +41,7 @@ func (s *State) showsBodies(id *Identity, topic []byte) bool {
 }
 
 func (s *State) bodiesRefusal(id *Identity, topic []byte) error {
-	a := authorizer{s: s, p: s.principal([]byte(id.User)), user: id.User, from: id.Addr.Addr().Unmap().WithZone(""), messages: true}
+	a := authorizer{s: s, p: s.principal([]byte(id.User)), user: id.User, from: id.source(), messages: true}
 	right := a.topic(sub, topic, nil)
 	if right.none() { // the role is too low
 		right = missingRight{verbs: sub, kind: Topic, name: topic}

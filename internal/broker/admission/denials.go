@@ -58,7 +58,7 @@ func (o objection) refusal(id *Identity) *refusal.Error {
 		next = "name one " + strings.ToLower(resourceTypes[o.right.kind]) + " in the request, or see `metaq access rule list " + id.User + "`"
 	}
 	return &refusal.Error{Reason: refusal.NoPermission, Next: next, Text: fmt.Sprintf("User:%s has no permission to %v on %q from %s: %s; %s",
-		id.User, o.right.verbs, resourceTypes[o.right.kind]+":"+name, id.Addr.Addr().Unmap(), why, next)}
+		id.User, o.right.verbs, resourceTypes[o.right.kind]+":"+name, id.source(), why, next)}
 }
 
 // WrongKey is the text that refuses a key, without revealing what is wrong with it.

@@ -10,6 +10,8 @@ import (
 
 // Question asks whether a user may do something. Without a topic and a group it is about the cluster.
 type Question struct {
+	Exchange, TransactionalID string
+
 	User, Action, Topic, Group string
 	From                       netip.Addr // not valid: rules with sources do not count
 }
@@ -39,8 +41,11 @@ func Explain(s *State, q Question) (v Verdict, err error) {
 	user := strings.ToLower(strings.TrimSpace(q.User))
 	a := authorizer{s: s, p: s.principal([]byte(user)), user: user, from: q.From.Unmap(), steps: &v.Steps}
 	a.messages = verbOf(action)&(pub|sub) != 0
+	named := min(len(q.Topic+q.Group), 1) + min(len(q.Exchange), 1) + min(len(q.TransactionalID), 1)
 	switch need := verbOf(action); {
-	case need == pub && (q.Topic == "" || q.Group != ""), need == sub && q.Topic == "" && q.Group == "":
+	case named > 1:
+		return v, refusal.New(refusal.InvalidParameter, "ask about a topic and a group, about an exchange, or about a transactional ID")
+	case q.Exchange+q.TransactionalID == "" && (need == pub && (q.Topic == "" || q.Group != "") || need == sub && q.Topic == "" && q.Group == ""):
 		return v, refusal.New(refusal.InvalidParameter, "Pub is about a topic, and Sub about a topic, a group or both")
 	case a.p.Disabled:
 		v.Steps = []Step{{Reason: "the user is disabled"}}
@@ -48,6 +53,13 @@ func Explain(s *State, q Question) (v Verdict, err error) {
 		v = Verdict{true, []Step{{Allowed: true, Reason: "administrators need no rule"}}}
 	case s.IgnoreRules:
 		v = Verdict{true, []Step{{Allowed: true, Reason: "the setting enforce-rules is false"}}}
+	case q.Exchange != "":
+		v.Allowed = a.resource(need, Exchange, []byte(q.Exchange), nil).none()
+	case q.TransactionalID != "" && need == pub && !a.namesID(need, []byte(q.TransactionalID)) && a.usesAny(pub|sub):
+		a.explainStep(need, TransactionalID, []byte(q.TransactionalID), Step{Allowed: true, Reason: "it needs no rule, unless the ID belongs to another user"})
+		v.Allowed = true
+	case q.TransactionalID != "":
+		v.Allowed = a.resource(need, TransactionalID, []byte(q.TransactionalID), nil).none()
 	case q.Group != "":
 		v.Allowed = a.resource(need, Group, []byte(q.Group), nil).none()
 		v.Allowed = (q.Topic == "" || a.topic(need, []byte(q.Topic), []byte(q.Group)).none()) && v.Allowed

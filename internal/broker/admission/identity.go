@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 )
@@ -20,6 +21,8 @@ type Identity struct {
 	Claimed string `json:",omitempty"`
 	// Strict says that the caller has asked to be judged as if authentication were required.
 	Strict bool `json:",omitempty"`
+	// From replaces Addr for rules with sources. A binding has the address of its creator there.
+	From netip.Addr `json:",omitzero"`
 }
 
 // ServerIdentity is the identity with which the server acts by itself.
@@ -37,6 +40,9 @@ func ConnectionIdentity(protocol string, from netip.AddrPort, certified string, 
 	}
 	return id
 }
+
+// source is the address by which rules judge the caller.
+func (id *Identity) source() netip.Addr { return cmp.Or(id.From, id.Addr.Addr()).Unmap().WithZone("") }
 
 // hasNoLogin reports whether the identity has come by a protocol that needs no role, and has none.
 func (id *Identity) hasNoLogin() bool { return id.Role == "" && id.Traits().AdministersByAddress }

@@ -7,6 +7,7 @@ const (
 	Kafka      = "kafka"
 	HTTP       = "http"       // the API and the console
 	Monitoring = "monitoring" // the pages beside the metrics, for a caller without credentials
+	Binding    = "binding"    // a binding, with the rights of its creator
 
 	// Server is the server itself. The names after it are those of its tasks, which the audit trail shows.
 	Server      = "server"
@@ -59,6 +60,7 @@ var protocols = []knownProtocol{
 	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true, CountsPartitions: true}},
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
+	{Binding, Traits{ChecksMessageTypes: true}},
 	{Server, Traits{Internal: true}},
 	{Rebalance, Traits{Internal: true}},
 	{Resize, Traits{Internal: true}},

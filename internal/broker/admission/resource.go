@@ -9,6 +9,7 @@ const (
 	Topic
 	Group           // of consumers
 	TransactionalID // of one of Kafka's producers
+	Exchange        // and the bindings from it
 	Producer        // a group of producers
 	Shard
 	Client

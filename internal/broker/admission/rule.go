@@ -30,7 +30,7 @@ const maxSources = 256
 // on-disk format.
 type Rule struct {
 	Policy   string   `json:"policy,omitempty" doc:"Custom (the default) or Default. Default rules count only where no Custom rule and no approved application does."`
-	Resource string   `json:"resource" doc:"*, or Topic:, Group:, Namespace:, TransactionalId: or Cluster: with a name, a prefix such as orders*, or *."`
+	Resource string   `json:"resource" doc:"*, or Topic:, Group:, Namespace:, TransactionalId:, Exchange: or Cluster: with a name, a prefix such as orders*, or *."`
 	Actions  []string `json:"actions" doc:"Pub, Sub, Create, Update, Delete, Get, List or All."`
 	Sources  []string `json:"sources,omitempty" doc:"The addresses or networks for which the rule counts; default: all."`
 	Decision string   `json:"decision,omitempty" minLength:"1" doc:"Allow (the default) or Deny."`
@@ -57,7 +57,7 @@ var verbNames = []string{"Pub", "Sub", "Create", "Update", "Delete", "Get", "Lis
 const namespaceType = "Namespace"
 
 // resourceTypes are in the order of the kinds.
-var resourceTypes = []string{Cluster: "Cluster", Topic: "Topic", Group: "Group", TransactionalID: "TransactionalId", namespaceType}
+var resourceTypes = []string{Cluster: "Cluster", Topic: "Topic", Group: "Group", TransactionalID: "TransactionalId", Exchange: "Exchange", namespaceType}
 
 func (v verbs) String() string {
 	var names []string
@@ -107,7 +107,7 @@ func NormalizeResource(resource string) (string, error) {
 	}
 	prefix := strings.TrimSuffix(name, "*")
 	if err != nil || name == "" || len(name) > message.MaxLongTopic || strings.ContainsFunc(prefix, func(r rune) bool { return r == '*' || r <= ' ' }) {
-		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: use *, or Topic:, Group:, Namespace:, TransactionalId: or Cluster: with a name, a prefix such as orders*, or *", resource)
+		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: use *, or Topic:, Group:, Namespace:, TransactionalId:, Exchange: or Cluster: with a name, a prefix such as orders*, or *", resource)
 	}
 	if kind == namespaceType && strings.Contains(name, "%") {
 		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: a namespace is the part of a name before its first %%", resource)

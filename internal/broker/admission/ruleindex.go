@@ -56,7 +56,7 @@ func (r *indexedRule) ifSpecific(least int) *indexedRule {
 
 // ruleIndex finds the most specific rule of one policy, in a time that does not grow with the number of rules.
 type ruleIndex struct {
-	kinds      [TransactionalID + 1]kindIndex
+	kinds      [Exchange + 1]kindIndex
 	namespaces kindIndex
 	everything *indexedRule // for *
 }
@@ -98,6 +98,7 @@ func (x *ruleIndex) addAs(resource string, rule *Rule) {
 		x.everything = r
 		x.kinds[Topic].trackVerbs(r, true)
 		x.kinds[Group].trackVerbs(r, true)
+		x.kinds[Exchange].trackVerbs(r, true)
 	case kind == namespaceType:
 		x.namespaces.add(name, r)
 		if !strings.HasSuffix(name, "*") {

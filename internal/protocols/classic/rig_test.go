@@ -54,6 +54,7 @@ type rigOptions struct {
 	leader   bool // the broker leads a replicated shard
 	settings map[string]string
 	set      func(ctx context.Context, changes map[string]string, by *broker.Caller) error
+	publish  func(ctx context.Context, by *broker.Caller, exchange string, message []byte) ([]byte, error)
 }
 
 // variant is a way in which a client's frames reach the broker.
@@ -138,7 +139,7 @@ func (r *rig) serve() (stop func()) {
 	}
 	r.door = classic.New(classic.Options{
 		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost },
-		Admin: administration.Options{Started: time.Now(), Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set},
+		Admin: administration.Options{Started: time.Now(), Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set, Publish: r.opts.publish},
 		Proxy: proxy.Options{Dial: dial},
 	})
 	r.server, err = remoting.New(remoting.Options{NewWorker: r.door.NewWorker, Loops: 2, NoLoop: r.opts.noLoop})

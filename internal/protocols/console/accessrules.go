@@ -69,13 +69,13 @@ func (r ruleRow) address(action string) string {
 func (v *view) why() ui.Block {
 	form := ui.Form{Submit: v.Link("Check access", ""), Fields: []ui.Field{
 		v.Field("User", "user", "").Needed(), v.Choice("Action", "action", "Pub", v.NamedOptions(nil, "Pub", "Sub", "Create", "Update", "Delete", "Get", "List")...),
-		v.Field("Topic", "topic", ""), v.Field("Group", "group", ""), v.Field("Address", "from", ""),
+		v.Field("Topic", "topic", ""), v.Field("Group", "group", ""), v.Field("Exchange", "exchange", ""), v.Field("Address", "from", ""),
 	}}
 	card := v.Card("May a user do this?", form)
 	if v.Param("user") == "" {
 		return card
 	}
-	e, err := v.Access.Why(v.caller, access.Question{User: v.Param("user"), Action: v.Param("action"), Topic: v.Param("topic"), Group: v.Param("group"), From: v.Param("from")})
+	e, err := v.Access.Why(v.caller, access.Question{User: v.Param("user"), Action: v.Param("action"), Topic: v.Param("topic"), Group: v.Param("group"), Exchange: v.Param("exchange"), From: v.Param("from")})
 	if err != nil {
 		card.Blocks = append(card.Blocks, v.errorBlock(err))
 		return card

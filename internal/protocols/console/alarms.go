@@ -22,6 +22,7 @@ var (
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
 		"archive-behind": "Archive behind", "archive-failing": "Archive fails",
+		"binding-stopped": "Binding stopped", "binding-lag-age": "Binding behind", "binding-retention": "Binding near retention", "binding-dead-letters": "Copies refused",
 		"takeover": "Takeover not salvaged", "second-cluster": "A second cluster answers",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
 		"backup-age": "Backup too old", "removal-stalled": "Removal stalled", "resize-stalled": "Resize stalled",

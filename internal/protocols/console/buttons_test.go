@@ -36,7 +36,9 @@ var (
 )
 
 // pressOrder puts actions that take other buttons away behind those buttons. Other actions have the rank 0.
-var pressOrder = map[string]int{"take": -2, "release": -2, "skip": -1, "reset": 1, "transfer": 1, "end": 2, "revoke": 2, "purge": 3, "delete": 3, "remove": 4}
+var pressOrder = map[string]int{
+	"take": -2, "release": -2, "skip": -1, "reset": 1, "transfer": 1, "end": 2, "revoke": 2, "routing/bindings/{name}/remove": 2, "purge": 3, "delete": 3, "remove": 4,
+}
 
 // button is a link or a button, and the page that has it.
 type button struct{ page, address string }
@@ -123,6 +125,9 @@ func (p *presser) fill(page answer, form string) url.Values {
 		"name": fmt.Sprint("new-", p.names), "topic": "own", "subject": "own", "to": "earliest", "group": "failing", "user": "shop", "resource": "Topic:own", "actions": "pub",
 		"owner": cmp.Or(p.user, "root"), "old": p.password, "new": p.password, "address": p.hook,
 	}
+	if strings.HasPrefix(page.address, "routing/bindings-new") {
+		input["from"], input["to"] = "own", "inbox"
+	}
 	if m := actionSubject.FindStringSubmatch(page.html); m != nil {
 		input["confirm"] = html.UnescapeString(m[1])
 	}
@@ -139,6 +144,9 @@ func (p *presser) fill(page answer, form string) url.Values {
 			value = cmp.Or(input[name[1]], "1")
 		}
 		values.Set(name[1], value)
+	}
+	if strings.HasPrefix(page.address, "routing/") && values.Has("discard") {
+		values.Set("discard", "true")
 	}
 	return values
 }
@@ -211,6 +219,7 @@ func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool)
 	}
 	root.furnishMessaging()
 	root.furnishOddities("mei")
+	root.furnishRouting("mei")
 	if strict {
 		root.api(http.MethodPut, "/environment", `{"name":"live","mode":"controlled","rules":[{"check":"rate","max":10}]}`, nil)
 		root.api(http.MethodPut, "/access/mode", `{"mode":"true","force":true}`, nil)
@@ -233,7 +242,9 @@ func TestNoButtonCanOnlyRefuse(t *testing.T) {
 			if s.strict { // of two buttons that exclude each other, the other one comes first
 				slices.Reverse(buttons)
 			}
-			rank := func(b button) int { return pressOrder[path.Base(p.route(b.address))] }
+			rank := func(b button) int {
+				return cmp.Or(pressOrder[p.route(b.address)], pressOrder[path.Base(p.route(b.address))])
+			}
 			slices.SortStableFunc(buttons, func(a, b button) int { return rank(a) - rank(b) })
 			for _, b := range buttons {
 				p.press(b)

@@ -27,14 +27,14 @@ var (
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
 		"purge": "Purge", "discard pending": "Discard what is pending", "claim archive": "Claim the objects", "disown archive": "Disown the objects",
-		"recover archive": "Recover the objects",
-		"begin import":    "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
+		"recover archive": "Recover the objects", "consent": "Agree", "delete with its topic": "Delete with its topic",
+		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
 	changeKinds = map[string]kit.Phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction", "branch": "XA branch",
-		"kafka-transaction": "Kafka transaction",
-		"shard":             "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
+		"kafka-transaction": "Kafka transaction", "binding": "Binding", "exchange": "Exchange",
+		"shard": "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
 	}
 )
 

@@ -31,6 +31,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/signon"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/internal/usecases/topology"
@@ -54,6 +55,7 @@ type Options struct {
 	Browse      *browse.Service
 	DeadLetters *deadletters.Service
 	Messaging   *messaging.Service
+	Routing     *routing.Service
 	Access      *access.Service
 	Approval    *approval.Service
 	Alarms      *alarm.Service

@@ -21,7 +21,7 @@ import (
 
 // reasons maps the reasons for a failed attempt or message to their display texts.
 var reasons = map[string]kit.Phrase{
-	"MAX_ATTEMPTS": "All retries failed", "GIVEN_UP": "The consumer gave it up", "NO_ROOM": "Too large for a retry",
+	"MAX_ATTEMPTS": "All retries failed", "GIVEN_UP": "The consumer gave it up", "NO_ROOM": "Too large for a retry", "REFUSED": "Refused by the destination",
 	journey.Expired: "Failed, or not acknowledged in time", "failed": "The handler returned an error", "exception": "The handler threw an exception",
 	"timeout": "The handler took too long",
 }
@@ -68,7 +68,7 @@ func (v *view) deadLetterFilter() deadletters.DeadLetterFilter {
 }
 
 func (v *view) deadLetterForm() ui.Form {
-	return v.Filters(v.AnyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.topicField(), v.Field("Kind of error", "error_kind", ""),
+	return v.Filters(v.AnyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM", "REFUSED"), v.topicField(), v.Field("Kind of error", "error_kind", ""),
 		v.Field("Message ID", "id", ""), v.Field("Key", "key", ""), v.Field("Tag", "tag", ""), v.positionField("From time or offset", "from"), v.positionField("Until time or offset", "until"), v.Hidden("state"))
 }
 

@@ -47,6 +47,19 @@ func (b *browser) furnishAccess() {
 	b.act("keys/rules/set", "user", "shop", "resource", "Topic:"+markup, "actions", "pub, sub", "sources", "10.0.0.0/8")
 }
 
+// furnishRouting adds bindings in each state that has buttons of its own. If owner is another user, one of them waits for that user's consent.
+func (b *browser) furnishRouting(owner string) {
+	b.act("applications/new", "kind", "topic", "name", "inbox", "owner", owner, "purpose", "x", "rate", "1")
+	b.act("topics-new", "name", "copies", "queues", "1")
+	b.act("routing/exchanges-new", "name", "events", "type", "direct")
+	b.act("routing/exchanges-new", "name", "unused", "type", "fanout")
+	b.act("routing/bindings-new", "name", "all", "from", oddTopic, "to", "exchange:events", "since", "earliest")
+	b.act("routing/bindings-new", "name", "marked", "from", "exchange:events", "to", "copies", "key", markup)
+	b.act("routing/bindings-new", "name", "offered", "from", "exchange:events", "to", "inbox", "key", "other")
+	b.act("routing/bindings-new", "name", "resting", "from", "exchange:events", "to", "copies", "key", "other")
+	b.act("routing/bindings/resting/pause")
+}
+
 // furnishMessaging is the part of furnish that needs no users.
 func (b *browser) furnishMessaging() {
 	b.furnishReceiver()
@@ -156,6 +169,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	viewer, stranger := root.another(), root.another()
 	viewer.act("sign-in", "name", "support", "password", root.act("people/new", "name", "support", "role", "viewer").code())
 	root.furnish()
+	root.furnishRouting("support")
 	reached := root.crawl("", "search?q="+url.QueryEscape(markup), "dead-letters/failing/stop", "groups/stuck/resume", "storage/give-up", "storage/claim", "storage/disown",
 		"messages?topic="+url.QueryEscape(oddTopic))
 	require.ElementsMatch(t, slices.Concat(console.Pages, console.Actions), slices.Collect(maps.Keys(reached)))

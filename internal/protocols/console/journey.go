@@ -22,6 +22,9 @@ func (v *view) journey(ref manage.Ref) ui.Block {
 		return v.errorBlock(err)
 	}
 	card := v.Card("Journey", v.steps(j.Steps))
+	if len(j.Copies) > 0 || j.Binding != "" {
+		card.Blocks = append(card.Blocks, v.copySteps(&j))
+	}
 	var groups ui.Columns
 	for _, g := range j.Groups {
 		steps := v.steps(g.Steps)
@@ -41,6 +44,23 @@ func (v *view) journey(ref manage.Ref) ui.Block {
 	}
 	card.Blocks = append(card.Blocks, v.Note("The broker knows offsets, retries, dead letters, and the errors that consumers report. Who handled an earlier attempt is known only if the consumer has tracing on."))
 	return card
+}
+
+// copySteps shows how bindings have copied the message.
+func (v *view) copySteps(j *journey.Journey) (steps ui.Steps) {
+	if j.Binding != "" {
+		steps = append(steps, ui.Step{Tone: ui.Accent, Title: v.T("This is a copy by binding %s", j.Binding), URL: subjectAt("binding", j.Binding)})
+	}
+	for _, c := range j.Copies {
+		step := ui.Step{Tone: ui.Good, Title: v.T("Copied to %s", names.ShownTopic(c.Topic)), Text: c.Binding, Time: kit.Stamp(c.Time), URL: messageAt(c.Message)}
+		if c.Refused {
+			step.Tone, step.Title = ui.Bad, v.T("Refused by %s", names.ShownTopic(c.Topic))
+		} else if c.Binding == "" {
+			step.Tone, step.Title = ui.Accent, v.T("The original is in %s", names.ShownTopic(c.Topic))
+		}
+		steps = append(steps, step)
+	}
+	return steps
 }
 
 func (v *view) steps(list []journey.Step) (steps ui.Steps) {

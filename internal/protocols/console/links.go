@@ -59,6 +59,10 @@ func subjectAt(kind, name string) string {
 		return kit.With(at("settings"), "q", name)
 	case "limit":
 		return at("limits")
+	case "binding":
+		return kit.With(at("routing", "bindings"), "q", name)
+	case "exchange":
+		return at("routing", "exchanges")
 	case "receiver":
 		return at("alarms", "receivers")
 	case "application":
@@ -88,11 +92,15 @@ func (v *view) shownName() string { return names.Shown(sectionKinds[v.section()]
 
 // ref is the message in the page's path.
 func (v *view) ref() (manage.Ref, error) {
-	position, err := strconv.ParseInt(v.r.PathValue("position"), 10, 64)
+	return v.parseRef(v.r.PathValue("shard"), v.r.PathValue("position"))
+}
+
+func (v *view) parseRef(shard, digits string) (manage.Ref, error) {
+	position, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || position < 0 {
 		_, err = v.notFound()
 	}
-	return manage.Ref{Shard: v.r.PathValue("shard"), Position: position}, err
+	return manage.Ref{Shard: shard, Position: position}, err
 }
 
 func (v *view) paging() manage.Paging {

@@ -57,6 +57,7 @@ func (v *view) message() (*ui.Page, error) {
 		}
 		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly() && !m.Hidden, "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}
+	p.Actions = append(p.Actions, v.buttonIf(!m.Hidden && v.isRouted(m.Topic), "", "Where would it go?", explainAt(m.Ref)))
 	if m.State == letters.New {
 		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", kit.With(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
 	}

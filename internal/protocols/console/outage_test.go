@@ -26,6 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/archival"
@@ -39,6 +40,9 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/internal/usecases/topology"
 	"github.com/metaqio/metaq/message"
 )
@@ -73,6 +77,10 @@ func startWithout(t *testing.T, down string) *browser {
 		Limits: &limiting.Service{Catalog: b, Manage: m}, Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		Settings: func() []console.Setting { return nil },
 	}
+	bindings := graph.NewReplica(b, func(string) (access.User, bool) { return access.User{}, false })
+	o.Routing = routing.New(routing.Options{
+		Router: router, Manage: m, Browse: messages, Graph: bindings, Forwarder: forwarder.New(router, bindings, forwarder.Options{}), Samples: o.Samples,
+	})
 	api = httpapi.New(httpapi.Options{
 		Router: router, Manage: m, Console: console.New(o),
 		Archival: o.Archival, Browse: o.Browse, DeadLetters: o.DeadLetters, Deferred: o.Deferred, Imports: o.Imports, Topology: o.Topology,

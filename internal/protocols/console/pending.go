@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -13,6 +14,7 @@ var pendingLabels = map[manage.PendingKind]kit.Phrase{
 	manage.PendingUnread: "Unread messages", manage.PendingLeased: "Unacknowledged messages", manage.PendingDelayed: "Delayed messages",
 	manage.PendingHalf: "Open transactions", manage.PendingDead: "Dead letters", manage.PendingKept: "Messages that are kept after their consumption",
 	manage.PendingPartitions: "Kafka partitions", manage.PendingWrites: "Write queues",
+	manage.PendingUnforwarded: "Messages that are not forwarded", manage.PendingBinding: "Binding",
 }
 
 func (v *view) pendingFacts(plan manage.Plan) (facts ui.Facts) {
@@ -23,6 +25,9 @@ func (v *view) pendingFacts(plan manage.Plan) (facts ui.Facts) {
 		}
 		if p.Group != "" {
 			where += " · " + names.ShownGroup(p.Group)
+		}
+		if p.Binding != "" {
+			where = strings.TrimPrefix(where+" · "+p.Binding, " · ")
 		}
 		facts = append(facts, v.Fact(pendingLabels[p.Kind], kit.Text(count).WithNote(where)))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -103,6 +104,7 @@ func (v *view) topic() (*ui.Page, error) {
 	p.Actions = []ui.Link{
 		v.Link("Browse messages", kit.With(at("messages"), "topic", t.Name)),
 		v.Link("Live tail", kit.With(at("messages", "tail"), "topic", t.Name)),
+		v.buttonIf(v.isRouted(t.Name), "", "Routing", routingOf(graph.Node(t.Name))),
 		v.sendButton(t.Name),
 	}
 	config := append(ui.Facts{

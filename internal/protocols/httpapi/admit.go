@@ -31,8 +31,11 @@ func (rule routeRule) resourceOf(r *http.Request) admission.Resource {
 		return admission.Topic.Named(message.DLQTopic(group))
 	case rule.resource == admission.Group && group != "":
 		return admission.Consumption(group, topic)
+	case r.PathValue("exchange") != "":
+		return admission.Exchange.Named(r.PathValue("exchange"))
 	}
-	return admission.Resource{Kind: rule.resource, Unresolved: rule.resource == admission.Topic || rule.resource == admission.Group}
+	named := rule.resource == admission.Topic || rule.resource == admission.Group || rule.resource == admission.Exchange
+	return admission.Resource{Kind: rule.resource, Unresolved: named}
 }
 
 // readmit authorizes a request again after it has waited, using the request's original credential.

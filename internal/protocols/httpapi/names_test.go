@@ -51,6 +51,9 @@ var namedRequests = map[string]string{
 	"POST /services":                     `{"name":"s","rules":[{"resource":"Topic:<T>","actions":["Pub"]}]}`,
 	"POST /access/import":                `{"name":"s","secret":"x","rules":[{"resource":"Topic:<T>","actions":["Pub"]}]}`,
 	"POST /users/{user}/rules":           `{"rules":[{"resource":"Group:<G>","actions":["Sub"]}]}`,
+	"POST /bindings":                     `{"from":"<T>","to":"exchange:E","dry_run":true}`,
+	"GET /bindings":                      `?of=<T>`,
+	"POST /routing/explain":              `{"from":"<T>"}`,
 	"PATCH /limits/{kind}/{name}":        `{"messages":1000}`,
 }
 
@@ -129,6 +132,7 @@ func TestEveryRouteTakesNamesWithDots(t *testing.T) {
 			for _, r := range []*rig{stored, dotted} {
 				answer(r, "POST /topics", `{"name":"shop|orders","queues":1}`)
 				answer(r, "POST /groups", `{"name":"my|app"}`)
+				answer(r, "POST /exchanges", `{"name":"E","type":"fanout"}`)
 			}
 			require.Equal(t, answer(stored, line, body), answer(dotted, line, body), "%s %s", line, body)
 		}
@@ -136,7 +140,7 @@ func TestEveryRouteTakesNamesWithDots(t *testing.T) {
 }
 
 // withoutNames are routes whose schema only seems to name a topic or group, or that other tests cover.
-var withoutNames = []string{"GET /clients", "PUT /environment"}
+var withoutNames = []string{"GET /clients", "POST /exchanges", "PUT /environment"}
 
 func TestAMissingTopicOrGroupGetsTheNearestName(t *testing.T) {
 	r := start(t)

@@ -15,6 +15,7 @@ func (a *API) register(r routes) {
 	a.deadLetterRoutes(r)
 	a.resendRoutes(r)
 	a.pendingRoutes(r)
+	a.routingRoutes(r)
 	a.accessRoutes(r)
 	a.approvalRoutes(r)
 	a.alarmRoutes(r)

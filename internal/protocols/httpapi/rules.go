@@ -57,6 +57,22 @@ var routeRules = map[string]routeRule{
 	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic, classic: true},
 	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic, classic: true},
 
+	// Routing. The use cases know who has created a binding, and who owns its topics.
+	"POST /exchanges/{exchange}/publish": {action: admission.Send, resource: admission.Exchange, messaging: true, survivesClient: true},
+	"GET /exchanges":                     {action: admission.View, resource: admission.Exchange, repeatable: true},
+	"GET /exchanges/{exchange}":          {action: admission.View, resource: admission.Exchange, repeatable: true},
+	"POST /exchanges":                    {action: admission.Create, resource: admission.Exchange},
+	"PATCH /exchanges/{exchange}":        {action: admission.Change, resource: admission.Exchange},
+	"DELETE /exchanges/{exchange}":       {action: admission.Delete, resource: admission.Exchange},
+	"GET /bindings":                      {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /bindings/{binding}":            {action: admission.View, resource: admission.Exchange, repeatable: true},
+	"POST /bindings":                     {action: admission.Bind, resource: admission.Exchange},
+	"PATCH /bindings/{binding}":          {action: admission.Intervene, resource: admission.Exchange, lesser: admission.Bind},
+	"DELETE /bindings/{binding}":         {action: admission.Intervene, resource: admission.Exchange, lesser: admission.Bind},
+	"POST /bindings/{binding}/consent":   {action: admission.Consent, resource: admission.Topic},
+	"GET /routing":                       {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /routing/explain":              {action: admission.View, resource: admission.Cluster},
+
 	// Clients and transactions.
 	"GET /clients":                                   {action: admission.View, resource: admission.Client, repeatable: true},
 	"GET /transactions":                              {action: admission.View, resource: admission.Producer, repeatable: true},

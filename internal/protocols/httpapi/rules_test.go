@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +22,9 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
@@ -34,6 +39,10 @@ var validBodies = map[string]string{
 	"POST /groups":                                  `{"name":"G"}`,
 	"POST /groups/{group}/reset":                    `{"topic":"T"}`,
 	"POST /groups/{group}/members/{client}/consume": `{"shard":"a","position":1}`,
+	"POST /exchanges":                               `{"name":"E","type":"fanout"}`,
+	"PATCH /exchanges/{exchange}":                   `{"alternate":""}`,
+	"POST /exchanges/{exchange}/publish":            `{"messages":[{}]}`,
+	"POST /bindings":                                `{"from":"T","to":"U"}`,
 	"POST /access/init":                             `{"name":"u"}`,
 	"POST /users":                                   `{"name":"u","role":"viewer"}`,
 	"POST /services":                                `{"name":"s","owner":"u"}`,
@@ -89,11 +98,17 @@ func (r *rig) withAllRoutes() *rig {
 		Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }, Identity: func() (string, map[string]int) { return "", nil },
 	})
 	o.Spool = spooling.New(spooling.Options{Router: o.Router})
+	replica, log := graph.NewReplica(r.b, o.Access.Lookup), slog.New(slog.DiscardHandler)
+	o.Routing = routing.New(routing.Options{
+		Router: o.Router, Manage: o.Manage, Browse: o.Browse, Messaging: o.Messaging, Graph: replica, Forwarder: forwarder.New(o.Router, replica, forwarder.Options{Log: log}),
+		Samples: new(sample.Feed), Users: o.Access.Lookup, Owner: func(string) string { return "" }, Spread: func(context.Context) {}, Log: log,
+	})
 	return r
 }
 
 func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	r := start(t, byRole).withAllRoutes()
+	asAdministrator := []string{"Authorization", "Bearer " + string(admission.Administrator)}
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
 		for method := range methods {
@@ -108,6 +123,10 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 			allowed := admission.Check(new(admission.State), &id, rule.action, rule.resource.Any()) == nil
 			if allowed && strings.HasSuffix(route, "/events") { // it would stay open
 				break
+			}
+			if strings.Contains(route, "{binding}") { // its creator may change it, so it has to exist and be another user's
+				r.do("POST /exchanges", `{"name":"bound","type":"fanout"}`, asAdministrator...)
+				r.do("POST /bindings", `{"name":"1","from":"exchange:bound","to":"exchange:bound"}`, asAdministrator...)
 			}
 			got := r.open(requestLine(route), cmp.Or(validBodies[route], "{}"), "Authorization", "Bearer "+string(role)).StatusCode
 			switch {

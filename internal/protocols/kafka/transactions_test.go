@@ -478,3 +478,21 @@ func TestATransactionSpansShardsAndOutlastsItsCoordinator(t *testing.T) {
 		require.Equal(t, map[string]int64{"t 0": 2, "t 1": 2, "t 2": 2}, c.committed("g"))
 	})
 }
+
+func TestABindingForwardsOnlyCommittedRecords(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	c := r.dial().create("t", 1).create("copies", 1)
+	require.NoError(t, r.api(http.MethodPost, "/bindings", map[string]any{"from": "t", "to": "copies"}, nil))
+	await := func(want ...string) {
+		require.Eventually(t, func() bool { return len(c.readCommitted("copies", 0)) >= len(want) }, time.Minute, 10*time.Millisecond)
+		require.Equal(t, want, c.readCommitted("copies", 0))
+	}
+	c.send("t", 0, kafkatest.Values("before"))
+	a, b := c.producer("a").send("t", "aborted"), c.producer("b").send("t", "committed")
+	c.send("t", 0, kafkatest.Values("plain"))
+	await("before")
+	b.commit()
+	a.abort()
+	await("before", "committed", "plain")
+}

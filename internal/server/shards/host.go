@@ -39,6 +39,7 @@ type Options struct {
 	Added    func(shard string)                                // routes may name it now
 	Dropped  func(shard string)                                // routes must not name it any more
 	Register func(ctx context.Context, b *broker.Broker) error // runs while b leads
+	Forward  func(ctx context.Context, b *broker.Broker) error // likewise
 	Refresh  func()                                            // puts the settings and the layout of the control shard's log into force
 	Log      *slog.Logger
 }

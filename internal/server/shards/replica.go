@@ -146,6 +146,10 @@ func (u *unit) open(desired *placement.Shard) (err error) {
 		Begin: func(context.Context) error { u.opts.Refresh(); return nil },
 		Run:   func(ctx context.Context) error { return u.opts.Register(ctx, r.broker) },
 	})
+	r.broker.AddDuty(broker.Duty{
+		Begin: func(context.Context) error { return nil },
+		Run:   func(ctx context.Context) error { return u.opts.Forward(ctx, r.broker) },
+	})
 	u.replica.Store(r)
 	u.configure() // it may have changed during recovery
 	recorded := node.ShardRecord(u.name)

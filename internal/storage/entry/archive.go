@@ -22,6 +22,9 @@ const (
 	RetentionForever       = "forever"
 )
 
+// AttributeRetentionBytes limits the size of a topic in a shard, for all its queues together.
+const AttributeRetentionBytes = "retention.bytes"
+
 // Forever is the duration of RetentionForever.
 const Forever = time.Duration(math.MaxInt64)
 

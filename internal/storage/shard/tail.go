@@ -65,6 +65,9 @@ func (s *Shard) maxRound() int {
 // MaxBatch is how many bytes a batch may have; larger ones fail with ErrTooLarge.
 func (s *Shard) MaxBatch() int { return s.maxFrame() }
 
+// SyncsAll reports whether each message is synced before it is committed.
+func (s *Shard) SyncsAll() bool { return s.opts.Durability == Sync }
+
 // Batches that may be late wait for so long, and for so many others, unless one comes that may not.
 const (
 	lateTime = 5 * time.Millisecond

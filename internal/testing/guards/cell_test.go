@@ -22,9 +22,10 @@ import (
 // cell is one way under one guard. Its topic, its group, and the ID and key of its message all have the cell's name.
 type cell struct {
 	*cluster
-	way  *way
-	name string
-	as   credential
+	way    *way
+	column *column
+	name   string
+	as     credential
 
 	wait   time.Duration // of a request that can wait for messages
 	began  chan struct{} // closed by a request that waits without the shard's gauge counting it
@@ -61,7 +62,7 @@ func (c *cell) set(method, path string, in, out any) {
 // fill puts the cell's names into a path of the HTTP API.
 func (c *cell) fill(path string) string {
 	return strings.NewReplacer("{topic}", c.name, "{group}", c.name, "{id}", c.name, "{xid}", c.xid(), "{client}", c.name, "{shard}", shard,
-		"{position}", fmt.Sprint(c.stored.Position), "{cluster}", "other").Replace(path)
+		"{position}", fmt.Sprint(c.stored.Position), "{cluster}", "other", "{binding}", c.name).Replace(path)
 }
 
 // request calls the HTTP API, and returns the text of the answer.

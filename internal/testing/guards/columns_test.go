@@ -43,10 +43,11 @@ func (col *column) explains(err error) bool {
 // steps are made one after the other, each for all cells.
 type steps []func(*cell)
 
-// rightful are the least rules for the column's topics and groups.
+// rightful are the least rules for the column's topics, groups and exchanges.
 func rightful(col *column, r right) []admission.Rule {
 	return append([]admission.Rule{
 		allow("Topic:"+col.id+"-*", r.verbs...), allow("Group:"+col.id+"-*", r.verbs...), allow("Topic:"+carrier, "Pub"), allow("Group:"+carrier, "Update"),
+		allow("Exchange:"+col.id+"-*", r.verbs...),
 	}, r.more...)
 }
 
@@ -54,10 +55,12 @@ func unrelated(*column, right) []admission.Rule {
 	return []admission.Rule{allow("Topic:"+carrier, "All"), allow("Group:"+carrier, "All")}
 }
 
-// denied allows all topics and groups, except those of one kind in the column.
+// denied allows all topics, groups and exchanges, except those of one kind in the column.
 func denied(kind string) func(*column, right) []admission.Rule {
 	return func(col *column, _ right) []admission.Rule {
-		return []admission.Rule{allow("Topic:*", "All"), allow("Group:*", "All"), {Resource: kind + ":" + col.id + "-*", Actions: []string{"All"}, Decision: "Deny"}}
+		return []admission.Rule{
+			allow("Topic:*", "All"), allow("Group:*", "All"), allow("Exchange:*", "All"), {Resource: kind + ":" + col.id + "-*", Actions: []string{"All"}, Decision: "Deny"},
+		}
 	}
 }
 
@@ -84,9 +87,16 @@ func control(w *cluster) (undo func() error, err error) {
 	return func() error { return set("open") }, set("controlled")
 }
 
+// adopt makes root the owner of the cell's topic or group.
+func (c *cell) adopt(kind string) {
+	c.set("POST", "/applications/adopt", fields{"kind": kind, "name": c.name, "purpose": "The matrix of guards.", "rate": 1000}, nil)
+}
+
+func giveTopicAnOwner(c *cell) { c.adopt("topic") }
+
 func endApprovals(c *cell) {
 	for _, kind := range []string{"topic", "group"} {
-		c.set("POST", "/applications/adopt", fields{"kind": kind, "name": c.name, "purpose": "The matrix of guards.", "rate": 1000}, nil)
+		c.adopt(kind)
 		c.set("POST", "/applications/"+kind+"/{id}/end", fields{"comment": "It is over."}, nil)
 	}
 }
@@ -134,7 +144,7 @@ func drain(w *cluster) (stopWaiting func() error, err error) {
 var (
 	noCredential = regexp.MustCompile(`(?i)the request has none|names none|no credentials`)
 	noRight      = regexp.MustCompile(`has no permission|the key of an administrator|no message has the ID|another user has prepared`)
-	badLogin     = regexp.MustCompile(`no longer valid|token|not an enabled user`)
+	badLogin     = regexp.MustCompile(`no longer valid|token|not an enabled user|its creator \S+ was removed`)
 	unauthorized = []code.Code{code.TopicAuthorizationFailed, code.GroupAuthorizationFailed, code.TransactionalIDAuthorizationFailed}
 
 	byKey         = &column{name: "a key", id: "key", user: withKey, rules: rightful}
@@ -146,6 +156,7 @@ var (
 	withoutRule       = &column{name: "no rule", id: "unrelated", user: withKey, rules: unrelated, refusal: noRight, codes: unauthorized}
 	topicDenied       = &column{name: "a Deny for the topic", id: "topicdenied", user: withKey, rules: denied("Topic"), refusal: noRight, codes: unauthorized}
 	groupDenied       = &column{name: "a Deny for the group", id: "groupdenied", user: withKey, rules: denied("Group"), refusal: noRight, codes: unauthorized}
+	exchangeDenied    = &column{name: "a Deny for the exchange", id: "exchangedenied", user: withKey, rules: denied("Exchange"), refusal: noRight}
 
 	ruleRemoved  = &column{name: "a rule removed during the wait", id: "removed", user: withKey, rules: rightful, waiting: true, withdraw: removeRules, refusal: noRight, codes: unauthorized}
 	keyRevoked   = &column{name: "a key revoked during the wait", id: "keyrevoked", user: withKey, rules: rightful, waiting: true, withdraw: revokeKey, refusal: badLogin, codes: unauthorized}
@@ -155,6 +166,8 @@ var (
 
 	unapproved = &column{name: "an ended approval", id: "ended", user: withKey, rules: rightful, guardCluster: control, guardCell: steps{endApprovals},
 		refusal: regexp.MustCompile(`no longer approved`), codes: unauthorized}
+	withoutConsent = &column{name: "no consent of the owner", id: "owned", user: withKey, rules: rightful, guardCluster: control, guardCell: steps{giveTopicAnOwner},
+		refusal: regexp.MustCompile(`has to agree`)}
 	readOnly = &column{name: "a read-only topic", id: "readonly", user: withKey, rules: rightful, guardCell: steps{makeReadOnly},
 		refusal: regexp.MustCompile(`read-only|not writable|takes no messages`)}
 	sizeLimit = &column{name: "the size limit", id: "size", user: withKey, rules: rightful, guardCell: steps{limitSize}, refusal: regexp.MustCompile(`limit\.size`)}
@@ -165,8 +178,8 @@ var (
 
 	duringWait = []*column{afterWait, ruleRemoved, keyRevoked, tokenRevoked, userRemoved}
 
-	columns = append(append([]*column{byKey, byToken, byCertificate, withoutCredential, withoutRule, topicDenied, groupDenied}, duringWait...),
-		readOnly, sizeLimit, rateLimit, breaker, unapproved, drained)
+	columns = append(append([]*column{byKey, byToken, byCertificate, withoutCredential, withoutRule, topicDenied, groupDenied, exchangeDenied}, duringWait...),
+		readOnly, sizeLimit, rateLimit, breaker, unapproved, withoutConsent, drained)
 )
 
 func except(list []*column, others ...*column) []*column {

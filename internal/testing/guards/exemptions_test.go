@@ -40,13 +40,28 @@ var exemptions = []exemption{
 		columns: duringWait, without: waits, unplayable: true, guard: "A right that is withdrawn during a wait", requests: "Requests that do not wait for messages",
 		why: "They are judged when they are served.",
 	}, {
+		columns: []*column{exchangeDenied}, without: namesExchange, unplayable: true, guard: "A rule for an exchange", requests: "All but publishing, and bindings from or to it",
+		why: "They name no exchange.",
+	}, {
+		columns: []*column{withoutConsent}, without: binds, unplayable: true, guard: "The consent of a topic's owner", requests: "All but new bindings",
+		why: "The owner is asked once, when a binding is created, and can pause or remove it later.",
+	}, {
+		columns: []*column{withoutConsent, rateLimit}, any: forwards, guard: "The consent of a topic's owner, rate limits", requests: "The source of a binding",
+		why: "The right to read it is enough. Copies count for the limits of their destination.",
+	}, {
+		columns: []*column{keyRevoked, tokenRevoked}, any: routes, guard: "A revoked key or token", requests: "A binding that was created with it",
+		why: "The binding acts with the rights of the user, and stops when those end.",
+	}, {
+		columns: []*column{topicDenied}, any: publishes, guard: "A rule for the topic", requests: "Publishing to an exchange",
+		why: "The publisher needs the rule for the exchange, and the creator of the binding that for the topic.",
+	}, {
 		columns: []*column{topicDenied}, any: ofGroup, guard: "A rule for the topic", requests: "Reading, resending and dismissing dead letters",
 		why: "Dead letters belong to their group.",
 	}, {
 		columns: []*column{topicDenied}, any: reports, guard: "A rule for the topic", requests: "The report of a failure",
 		why: "It takes effect only when a consumer with that right gives the message back.",
 	}, {
-		columns: []*column{groupDenied}, without: namesGroup | ofCluster, guard: "A rule for a group", requests: "Sends, their transactions and recalls, lookups in a topic, and Kafka's fetches",
+		columns: []*column{groupDenied}, without: namesGroup | ofCluster, guard: "A rule for a group", requests: "Sends, their transactions and recalls, lookups in a topic, bindings, and Kafka's fetches",
 		why: "They name no consumer group, or the one that all tools share. A Kafka consumer needs the rule to join and to commit.",
 	}, {
 		columns: []*column{readOnly}, any: followsRoute, guard: "A read-only topic", requests: "Ordinary classic sends",
@@ -61,7 +76,7 @@ var exemptions = []exemption{
 		columns: []*column{rateLimit, breaker}, any: byKafkaConsumer, guard: "The rate limits and the breaker of a group", requests: "The requests of Kafka's consumers",
 		why: "A fetch names no group. An open breaker takes the partitions from the group's members instead.",
 	}, {
-		columns: []*column{rateLimit, unapproved}, without: stores | delivers | byKafkaConsumer, guard: "Rate limits, an ended approval",
+		columns: []*column{rateLimit, unapproved}, without: stores | delivers | forwards | byKafkaConsumer, guard: "Rate limits, an ended approval",
 		requests: "Acknowledgements, decisions, lookups and an operator's changes", why: "They finish or inspect work that was admitted before.",
 	}, {
 		columns: []*column{rateLimit, breaker}, any: peeks, guard: "Rate limits, an open breaker", requests: "A classic peek",

@@ -109,8 +109,12 @@ func (w *cluster) cellsOf(col *column) (cells []*cell, err error) {
 			}
 			users[way.needs.name] = as
 		}
-		cells = append(cells, &cell{cluster: w, way: way, name: fmt.Sprintf("%s-%03d", col.id, i), as: as, began: make(chan struct{})})
-		define(cells[len(cells)-1].name)
+		cells = append(cells, &cell{cluster: w, way: way, column: col, name: fmt.Sprintf("%s-%03d", col.id, i), as: as, began: make(chan struct{})})
+		c := cells[len(cells)-1]
+		define(c.name)
+		if way.traits&routes != 0 {
+			define(string(sideTopic(c)))
+		}
 	}
 	return cells, w.administer("POST", "/definitions", set, nil)
 }

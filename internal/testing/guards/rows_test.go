@@ -35,6 +35,7 @@ const (
 	settles                    // a client acknowledges, commits, recalls or gives back
 	moves                      // an operator resets, resends or decides
 	copies                     // a shard's data
+	forwards                   // a binding takes messages out of the topic
 
 	namesGroup   // the request, or the topic that it reads, is about the cell's group
 	ofGroup      // its message is a dead letter
@@ -48,13 +49,17 @@ const (
 	overKafka
 	byKafkaConsumer // whose fetches name no group, so that its joins and commits are judged in their place
 	reports         // it says why a message has failed
+	routes          // it has bindings, for which the cell gets a second topic
+	binds           // its binding is created under the guard
+	namesExchange
+	publishes // through another user's binding
 )
 
 // right is what the manual says that a way needs.
 type right struct {
 	name  string
 	role  admission.Role
-	verbs []string // on the cell's topic and group
+	verbs []string // on the cell's topic, group and exchange
 	more  []admission.Rule
 }
 
@@ -66,6 +71,7 @@ var (
 	publish          = right{"publish", admission.Developer, []string{"Pub"}, nil}
 	subscribe        = right{"subscribe", admission.Developer, []string{"Sub"}, nil}
 	transform        = right{"transform", admission.Developer, []string{"Pub", "Sub"}, nil}
+	forward          = right{"forward", admission.Developer, []string{"Pub", "Sub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Pub", "Sub")}}
 	look             = right{"look", admission.Viewer, []string{"Get"}, nil}
 	redeliver        = right{"redeliver", admission.Operator, []string{"Sub"}, nil}
 	update           = right{"update", admission.Operator, []string{"Update"}, nil}
@@ -106,12 +112,13 @@ func (w *way) tookEffect(c *cell) bool {
 	return succeeded(c)
 }
 
-var ways = slices.Concat(classicStores(), classicReads(), classicSettles(), classicMoves(), httpMessaging(), httpShows(), httpMoves(), httpCopies(), grpcWays(), kafkaWays())
+var ways = slices.Concat(classicStores(), classicReads(), classicSettles(), classicMoves(), httpMessaging(), httpShows(), httpMoves(), httpCopies(), grpcWays(), kafkaWays(),
+	routingWays())
 
 // messageActions are the actions with which a request can store, read, acknowledge or move a message.
 var messageActions = []admission.Action{
 	admission.Send, admission.Consume, admission.Commit, admission.ReadMessages, admission.Browse, admission.Redeliver, admission.ChangeOffsets,
-	admission.Intervene, admission.BackUp,
+	admission.Intervene, admission.BackUp, admission.Bind,
 }
 
 // noMessages are the entries with such an action, and the gRPC methods, that do none of that.

@@ -58,6 +58,8 @@ var Kinds = []Kind{
 		"KindTransactionBatch", "kafkatxn.rows", "kafkatxn.offsetsRows",
 	}},
 	{"Aborted offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindEndProducerTransaction"}},
+	{"Unforwarded messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"forwarder.progressTable", "forwarder.behindTable", "forwarder.epochTable"}},
+	{"Marks of copies", fates{Kept, Kept, Kept, Dropped, Kept, Kept, Dropped}, []string{"routed.cursors"}},
 	{"Spools", fates{Blocks, Kept, Kept, Kept, Dropped, Held, Held}, []string{"node+spool", "spooled.spools", "spooling.discardedTable"}},
 	{"Imports", fates{Kept, Blocks, Kept, Dropped, Kept, Held, Kept}, []string{"KindSkipOffsets", "KindBackdate", "importing.Imports", "importing.cursors"}},
 }
@@ -69,7 +71,7 @@ var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
-	"admin.refusedTopics",
+	"admin.refusedTopics", "graph.Exchanges", "graph.Bindings",
 	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers", "kafka.idleGroups", "kafka.groupEpochs",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }

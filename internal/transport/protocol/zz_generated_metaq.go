@@ -14,6 +14,7 @@ const (
 	ReqXaRecover        = 30008
 	ReqXaForget         = 30009
 	ReqPullQueues       = 30010 // see merge.go
+	ReqPublish          = 30011 // body: a message as in the HTTP API; answered with its copies
 )
 
 // DeleteOffsetsRequest is the request header of DELETE_OFFSETS (30002).
@@ -107,4 +108,31 @@ func (h *ResendDeadLetterResponse) Decode(e *Ext) error {
 // Encode sets the fields of h in e.
 func (h *ResendDeadLetterResponse) Encode(e *Ext) {
 	e.Set("topic", h.Topic)
+}
+
+// PublishRequest is the request header of PUBLISH (30011).
+type PublishRequest struct {
+	Exchange string // required
+}
+
+// Decode reads h from e. The error is a [*FieldError].
+func (h *PublishRequest) Decode(e *Ext) error {
+	*h = PublishRequest{}
+	for i := range e.fields {
+		f := &e.fields[i]
+		switch string(f.Key) {
+		case "exchange":
+			h.Exchange = e.text(f)
+		}
+	}
+	switch {
+	case len(h.Exchange) == 0:
+		return &FieldError{Field: "exchange", Why: missing}
+	}
+	return nil
+}
+
+// Encode sets the fields of h in e.
+func (h *PublishRequest) Encode(e *Ext) {
+	e.Set("exchange", h.Exchange)
 }

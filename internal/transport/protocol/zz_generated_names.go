@@ -329,6 +329,8 @@ func ReqName(code int32) string {
 		return "XA_FORGET"
 	case ReqPullQueues:
 		return "PULL_QUEUES"
+	case ReqPublish:
+		return "PUBLISH"
 	case ReqPopMessage:
 		return "POP_MESSAGE"
 	case ReqAckMessage:

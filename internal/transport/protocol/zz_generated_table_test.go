@@ -17,6 +17,7 @@ var requestHeaders = map[int32]func() typedHeader{
 	ReqGetConsumerListByGroup:          func() typedHeader { return new(GetConsumerListByGroupRequest) },
 	ReqDeleteOffsets:                   func() typedHeader { return new(DeleteOffsetsRequest) },
 	ReqResendDeadLetter:                func() typedHeader { return new(ResendDeadLetterRequest) },
+	ReqPublish:                         func() typedHeader { return new(PublishRequest) },
 	ReqGetRouteinfoByTopic:             func() typedHeader { return new(GetRouteinfoRequest) },
 	ReqRegisterBroker:                  func() typedHeader { return new(RegisterBrokerRequest) },
 	ReqUnregisterBroker:                func() typedHeader { return new(UnregisterBrokerRequest) },

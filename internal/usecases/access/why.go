@@ -8,13 +8,15 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
-// Question asks whether a user may do something. Without a topic and a group it is about the cluster.
+// Question asks whether a user may do something. Without a resource it is about the cluster.
 type Question struct {
-	User   string `path:"user"`
-	Action string `query:"action" doc:"Pub, Sub, Create, Update, Delete, Get or List."`
-	Topic  string `query:"topic"`
-	Group  string `query:"group"`
-	From   string `query:"from" doc:"The client's IP address. Without it, rules with sources do not count."`
+	User            string `path:"user"`
+	Action          string `query:"action" doc:"Pub, Sub, Create, Update, Delete, Get or List."`
+	Topic           string `query:"topic"`
+	Group           string `query:"group"`
+	Exchange        string `query:"exchange"`
+	TransactionalID string `query:"transactional_id"`
+	From            string `query:"from" doc:"The client's IP address. Without it, rules with sources do not count."`
 }
 
 // Explanation answers a [Question]: what the user's access key would be allowed to do while authentication is required.
@@ -38,7 +40,10 @@ func (s *Service) Why(c *broker.Caller, q Question) (e Explanation, err error) {
 		return e, invalid("%.100q is not an IP address like 192.0.2.7", q.From)
 	}
 	q.Topic, q.Group = names.StoredTopic(q.Topic), names.StoredGroup(q.Group)
-	if e.Verdict, err = s.broker.Explain(admission.Question{User: u.Name, Action: q.Action, Topic: q.Topic, Group: q.Group, From: from.WithZone("")}); err != nil {
+	question := admission.Question{
+		User: u.Name, Action: q.Action, Topic: q.Topic, Group: q.Group, Exchange: q.Exchange, TransactionalID: q.TransactionalID, From: from.WithZone(""),
+	}
+	if e.Verdict, err = s.broker.Explain(question); err != nil {
 		return e, err
 	}
 	switch { // admission knows the role and the state only of users who have a principal

@@ -67,6 +67,9 @@ func (fs *findings) examine(s *sample.Sample) {
 			fs.group(g, s.BreakersOf(g.Name))
 		}
 	}
+	for i := range s.Bindings {
+		fs.binding(&s.Bindings[i], s.At)
+	}
 	for i := range s.Replicas {
 		fs.node(&s.Replicas[i])
 		if s.Replicas[i].Leads {

@@ -20,6 +20,10 @@ const (
 	UnequalSubscriptions Kind = "unequal-subscriptions"
 	OffsetJump           Kind = "offset-jump"
 	Breaker              Kind = "breaker"
+	BindingStopped       Kind = "binding-stopped"
+	BindingLagAge        Kind = "binding-lag-age"
+	BindingRetention     Kind = "binding-retention"
+	BindingDeadLetters   Kind = "binding-dead-letters"
 	Slowed               Kind = "slowed"
 	LateTimers           Kind = "late-timers"
 	OldTransactions      Kind = "old-transactions"
@@ -64,6 +68,7 @@ const (
 // The kinds of subjects.
 const (
 	ofGroup       = "group"
+	ofBinding     = "binding"
 	ofShard       = "shard"
 	ofNode        = "node"
 	ofApplication = "application"
@@ -101,6 +106,14 @@ var kinds = []KindInfo{
 		"If skipped messages are still stored, go back with `metaq offset reset`; if not, raise the retention.", 0, 0, Warning},
 	{Breaker, ofGroup, "", "Most first deliveries to the group fail, probably because a service that its consumers need is down.",
 		"Mend that service. With the attribute `breaker.mode=hold`, or after `metaq breaker open GROUP`, messages wait and keep their attempts.", 0, 30, Critical},
+	{BindingStopped, ofBinding, "", "A binding cannot make its copies: its creator has lost a right, or its destination takes no messages.",
+		"Remove the quoted cause; the binding goes on by itself. `metaq route update BINDING --adopt` lets it act with your rights.", 0, 60, Critical},
+	{BindingLagAge, ofBinding, "seconds", "A message has waited long for a binding, which is paused, stopped or too slow.",
+		"See `metaq route show BINDING`; resume the binding, or raise the limit of its destination.", 600, 60, Warning},
+	{BindingRetention, ofBinding, "percent", "Retention is about to delete messages that a binding has not forwarded, or has done so.",
+		"Let the binding catch up, or raise the `retention.time` of its source. `metaq route show BINDING` counts what is lost.", 50, 0, Critical},
+	{BindingDeadLetters, ofBinding, "messages", "The destination of a binding has refused messages for their size, type or tag.",
+		"Read the causes with `metaq dead-letter list`; change the destination, then send the messages again or dismiss them.", 0, 0, Warning},
 	{Slowed, ofLimit, "seconds", "A rate limit or degradation has slowed a topic, group or user for a long time.",
 		"See `metaq limit slowed`; lower the load, or raise the limit with `metaq limit set`.", 300, 0, Warning},
 	{LateTimers, ofShard, "seconds", "Delayed messages are delivered after their time.",

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -70,7 +71,7 @@ func (s *Service) reserved(kind Kind, name string) bool {
 	case Producer:
 		return admission.IsToolProducer([]byte(name))
 	case Group:
-		return message.IsLight(name) || message.IsSystemGroup(name) || message.IsPredefinedGroup(name) && s.exists(Group, name)
+		return message.IsLight(name) || message.IsSystemGroup(name) || letters.ReturnsToTopics(name) || message.IsPredefinedGroup(name) && s.exists(Group, name)
 	}
 	c := s.b.Config()
 	return message.IsLight(name) || message.IsSystemTopic(name) || strings.HasPrefix(name, message.RetryPrefix) || strings.HasPrefix(name, message.DLQPrefix) ||

@@ -23,7 +23,7 @@ var serverProperties = []string{
 	message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyRetryTopic, message.PropertyOriginMessageID, message.PropertyOriginGroup,
 	message.PropertyDelayLevel, message.PropertyTimerDelaySec, message.PropertyTimerDelayMs, message.PropertyTimerDeliverMs, message.PropertyTimerOutMs,
 	message.PropertyHalf, message.PropertyProducerGroup, message.PropertyTransactionChecks, message.PropertyCluster, message.PropertyRegion,
-	message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyErrorKind,
+	message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyErrorKind, message.PropertyBinding,
 }
 
 // hide removes the user properties of a message whose body is withheld from the caller.

@@ -148,7 +148,7 @@ func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuer
 // a delayed message, or else the oldest.
 func Original(found []Message) Message {
 	for _, m := range slices.Backward(found) {
-		if !message.IsRetryTopic(m.Topic) && !message.IsDLQTopic(m.Topic) && !message.IsSystemTopic(m.Topic) {
+		if !message.IsRetryTopic(m.Topic) && !message.IsDLQTopic(m.Topic) && !message.IsSystemTopic(m.Topic) && m.Properties[message.PropertyBinding] == "" {
 			return m
 		}
 	}

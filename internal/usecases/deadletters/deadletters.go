@@ -189,7 +189,7 @@ func (m *Service) ignoreMissingTopic(group string, err error) error {
 	if !refusal.Is(err, refusal.TopicNotFound) {
 		return err
 	}
-	if _, ok := m.catalog.Group(group); !ok {
+	if _, ok := m.catalog.Group(group); !ok && !letters.ReturnsToTopics(group) {
 		return manage.NoGroup(group)
 	}
 	return nil
@@ -263,7 +263,7 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 }
 
 func checkReason(reason string) error {
-	known := []string{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry}
+	known := []string{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry, sending.Refused}
 	if reason != "" && !slices.Contains(known, reason) {
 		return invalid("%.60q is no reason of dead letters: use %s", reason, strings.Join(known, ", "))
 	}
@@ -303,7 +303,7 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 			ends[p.Shard] = manage.CursorPosition{p.End}
 		}
 	}
-	if _, ok := m.catalog.Group(group); !ok && total == 0 {
+	if _, ok := m.catalog.Group(group); !ok && total == 0 && !letters.ReturnsToTopics(group) {
 		err = cmp.Or(err, manage.NoGroup(group))
 	}
 	s.Before = ends

@@ -111,7 +111,7 @@ func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group 
 
 // CanResend reports whether the dead letters of a group have a destination to which the caller may send them.
 func (m *Service) CanResend(c *broker.Caller, group string) bool {
-	return m.manage.HasGroup(group) || group == letters.SpoolGroup && m.manage.Permits(c, admission.RecoverShard, admission.Shard.Any())
+	return m.manage.HasGroup(group) || letters.ReturnsToTopics(group) && m.manage.Permits(c, admission.RecoverShard, admission.Shard.Any())
 }
 
 // StartResend starts redelivering dead letters to a group; [Service.RunResends] does the work. The resend is audited once, not for each

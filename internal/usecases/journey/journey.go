@@ -63,6 +63,8 @@ type Journey struct {
 	Topic         string `json:"topic"`
 	Steps         []Step `json:"steps" doc:"Until it was in its queue."`
 	Groups        []Path `json:"groups"`
+	Binding       string `json:"binding,omitempty" cbor:"-" doc:"That has copied it into its topic."`
+	Copies        []Copy `json:"copies,omitempty" cbor:"-" doc:"In other topics, the oldest first."`
 	GroupsOmitted int    `json:"groups_omitted"`
 	Incomplete    bool   `json:"incomplete" doc:"Steps may be missing: it has no ID, is partly deleted, or has too many copies."`
 }
@@ -98,6 +100,7 @@ func Of(ctx context.Context, m *manage.Service, b *browse.Service, c *broker.Cal
 	if j.ID == "" {
 		return j, nil
 	}
+	j.addCopies(ctx, b, c, q.Ref)
 	events, _ := b.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
 	for i := range j.Groups {
 		j.Groups[i].addTraces(events)

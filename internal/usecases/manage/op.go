@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 )
@@ -27,6 +28,14 @@ func (s Shard) Catalog() *broker.Broker { return s.m.catalog }
 
 // Clustered reports whether this node belongs to a cluster.
 func (s Shard) Clustered() bool { return s.m.router.Clustered() }
+
+// Bindings measures the bindings of a topic in the shard's queues from one on.
+func (s Shard) Bindings(topic string, fromQueue int32) []sample.Binding {
+	if s.m.opts.Bindings == nil {
+		return nil
+	}
+	return s.m.opts.Bindings.Progress(s.Broker, topic, fromQueue)
+}
 
 // StoreHost is the address in the shard's messages.
 func (s Shard) StoreHost() netip.AddrPort { return s.m.opts.Host(s.Name) }

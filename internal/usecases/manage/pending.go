@@ -20,24 +20,27 @@ type PendingKind string
 
 // The kinds of pending data.
 const (
-	PendingUnread     PendingKind = "unread"
-	PendingLeased     PendingKind = "leased"
-	PendingDelayed    PendingKind = "delayed"
-	PendingHalf       PendingKind = "half"
-	PendingDead       PendingKind = "dead"
-	PendingKept       PendingKind = "kept"
-	PendingExpired    PendingKind = "expired"
-	PendingPartitions PendingKind = "partitions"
-	PendingWrites     PendingKind = "write-queues"
+	PendingUnread      PendingKind = "unread"
+	PendingLeased      PendingKind = "leased"
+	PendingDelayed     PendingKind = "delayed"
+	PendingHalf        PendingKind = "half"
+	PendingDead        PendingKind = "dead"
+	PendingKept        PendingKind = "kept"
+	PendingExpired     PendingKind = "expired"
+	PendingPartitions  PendingKind = "partitions"
+	PendingWrites      PendingKind = "write-queues"
+	PendingUnforwarded PendingKind = "unforwarded"
+	PendingBinding     PendingKind = "binding"
 )
 
 // Pending is the amount of one kind of pending data on a shard.
 type Pending struct {
-	Kind  PendingKind `json:"kind" enum:"unread,leased,delayed,half,dead,kept,expired,partitions,write-queues" doc:"Consuming does not finish kept messages: they are archived, retained, compacted or in lite topics. Expired ones are those of them that a shorter retention deletes."`
-	Shard string      `json:"shard"`
-	Group string      `json:"group,omitempty" doc:"Absent for unread messages if the topic has no group."`
-	Count int64       `json:"count"`
-	More  bool        `json:"more,omitempty" doc:"The count was stopped here."`
+	Kind    PendingKind `json:"kind" enum:"unread,leased,delayed,half,dead,kept,expired,partitions,write-queues,unforwarded,binding" doc:"Consuming does not finish kept messages: they are archived, retained, compacted or in lite topics. Expired ones are those of them that a shorter retention deletes."`
+	Shard   string      `json:"shard"`
+	Group   string      `json:"group,omitempty" doc:"Absent for unread messages if the topic has no group."`
+	Binding string      `json:"binding,omitempty" cbor:",omitempty" doc:"That has not forwarded the messages, or would be removed with the topic."`
+	Count   int64       `json:"count"`
+	More    bool        `json:"more,omitempty" doc:"The count was stopped here."`
 }
 
 const (
@@ -102,15 +105,21 @@ type pendingCount struct {
 
 func (p *pendingCount) add(kind PendingKind, group string, count int64, more bool) {
 	if count > 0 {
-		p.list = append(p.list, Pending{kind, p.Name, group, count, more})
+		p.list = append(p.list, Pending{Kind: kind, Shard: p.Name, Group: group, Count: count, More: more})
 	}
 }
 
 func (p *pendingCount) countStored() {
 	all := stored(slices.DeleteFunc(p.admin().Bounds(p.topic.Name), func(q admin.QueueStats) bool { return q.Queue < p.cut.From }))
+	bindings := p.Bindings(p.topic.Name, p.cut.From)
+	for i := range bindings {
+		if b := &bindings[i]; b.Lag > 0 {
+			p.list = append(p.list, Pending{Kind: PendingUnforwarded, Shard: p.Name, Binding: b.Name, Count: b.Lag})
+		}
+	}
 	if p.topic.Compacted() || p.Config().Outlasts(entry.RetentionTime(p.topic.Attributes)) || sending.RequiredType(&p.topic) == sending.TypeLite {
 		p.add(PendingKept, "", all, false)
-	} else if len(p.groups) == 0 {
+	} else if len(p.groups)+len(bindings) == 0 {
 		p.add(PendingUnread, "", all, false)
 	}
 	for _, group := range p.groups {

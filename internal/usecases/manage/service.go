@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -27,6 +28,15 @@ type Options struct {
 	ForgetShard func(ctx context.Context, shard string) error
 	// Assignment returns the partition assignment of a Kafka group.
 	Assignment func(group string) Assignment
+	Bindings   Bindings
+}
+
+// Bindings is what a change of a topic's shape has to know about routing.
+type Bindings interface {
+	// Of names the bindings from and to a topic.
+	Of(topic string) []string
+	// Progress measures the bindings of a topic in a shard that this node leads, in the queues from one on.
+	Progress(b *broker.Broker, topic string, fromQueue int32) []sample.Binding
 }
 
 // Service has the administrative use cases. Its methods may block, and are safe for concurrent use.

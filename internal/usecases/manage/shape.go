@@ -37,11 +37,18 @@ var pendingTexts = map[PendingKind]string{
 	PendingUnread: "unread messages", PendingLeased: "messages that are not acknowledged", PendingDelayed: "delayed messages", PendingHalf: "open transactions",
 	PendingDead: "dead letters", PendingKept: "messages that are kept after their consumption", PendingExpired: "messages that the new retention does not keep",
 	PendingPartitions: "partitions that Kafka's clients know", PendingWrites: "the topic's last write queues",
+	PendingUnforwarded: "messages that are not forwarded",
 }
 
 // String says what is pending, for people.
 func (p Pending) String() string {
 	text := pendingTexts[p.Kind]
+	if p.Kind == PendingBinding {
+		return "the binding " + p.Binding
+	}
+	if p.Binding != "" {
+		text += " by binding " + p.Binding
+	}
 	if p.Group != "" {
 		text += " of group " + names.ShownGroup(p.Group)
 	}
@@ -119,12 +126,17 @@ func (m *Service) plan(ctx context.Context, t *entry.Topic, cuts map[string]shar
 	return p, err
 }
 
-// routesCut lists what producers would miss: Kafka's partitions, and the last write queues of a topic that stays.
+// routesCut lists what producers would miss: Kafka's partitions, the last write queues of a topic that stays, and the bindings of one that goes.
 func (m *Service) routesCut(t *entry.Topic, cuts map[string]shardCut) []Pending {
 	list, configs := []Pending{}, t.Configs(m.shards())
 	stays, written := false, false
 	for shard, own := range configs {
 		stays, written = stays || !cuts[shard].Whole, written || !cuts[shard].Whole && own.WriteQueues > 0
+	}
+	if !stays && m.opts.Bindings != nil {
+		for _, name := range m.opts.Bindings.Of(t.Name) {
+			list = append(list, Pending{Kind: PendingBinding, Binding: name, Count: 1})
+		}
 	}
 	table := partitions.Of(m.catalog.Records, t)
 	for _, shard := range slices.Sorted(maps.Keys(cuts)) {
@@ -182,7 +194,7 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 			return err
 		default:
 			lines = append(lines, p.Lines()...)
-			drains = drains || slices.ContainsFunc(p.Pending, func(one Pending) bool { return one.Kind != PendingExpired })
+			drains = drains || slices.ContainsFunc(p.Pending, func(one Pending) bool { return one.Kind != PendingExpired && one.Kind != PendingBinding })
 		}
 	}
 	if len(lines) == 0 {

@@ -104,10 +104,15 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 			outcomes[i].Sent.ID = ids[i]
 		}
 		if err != nil {
-			err = problem.New(http.StatusFailedDependency, "not-attempted", "another message of the request has failed", "send it again")
+			err = NotAttempted()
 		}
 	}
 	return outcomes, nil
+}
+
+// NotAttempted is the error of a message that must not overtake a failed one.
+func NotAttempted() error {
+	return problem.New(http.StatusFailedDependency, "not-attempted", "another message of the request has failed", "send it again")
 }
 
 // join is the request for the messages of a bundle.

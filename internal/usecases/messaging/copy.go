@@ -3,7 +3,6 @@ package messaging
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -11,12 +10,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// perSendProperties are the properties, besides those of timers, that describe one send and not the message's content.
-var perSendProperties = []string{
-	message.PropertyUniqueKey, message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf,
-	message.PropertyProducerGroup, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
-	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyCRC32, "__STARTDELIVERTIME",
-}
+// perSendProperties describe one send and not the message's content, like those that direct its delivery.
+var perSendProperties = []string{message.PropertyUniqueKey, message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyBinding}
 
 // SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
 func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref) (Sent, error) {
@@ -31,7 +26,7 @@ func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref)
 	}
 	var pairs [][2]string
 	for name, value := range old.Properties {
-		if !slices.Contains(perSendProperties, name) && !strings.HasPrefix(name, "TIMER_") {
+		if !slices.Contains(perSendProperties, name) && !sending.DirectsDelivery(name) {
 			pairs = append(pairs, [2]string{name, value})
 		}
 	}

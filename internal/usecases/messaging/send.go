@@ -113,6 +113,12 @@ func (o *Outgoing) encode(maxBytes int) (e encoded, err error) {
 	return e, err
 }
 
+// Check refuses a message that is wrong whatever its topic, and returns its encoded properties.
+func (o *Outgoing) Check(maxBytes int) (properties []byte, _ error) {
+	e, err := o.encode(maxBytes)
+	return e.properties, err
+}
+
 // Send stores a message, and returns when it is safe.
 func (s *Service) Send(ctx context.Context, c *broker.Caller, topic string, o Outgoing) (Sent, error) {
 	session, err := s.producer(c, topic)

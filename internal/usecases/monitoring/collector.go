@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -22,9 +23,10 @@ const readingTime = 3 * time.Second
 
 // scrape is what was read for the metrics of the node, or of one of its shards.
 type scrape struct {
-	opts  *Options
-	conf  *Config
-	conns remoting.Stats
+	opts     *Options
+	conf     *Config
+	conns    remoting.Stats
+	bindings []sample.Binding
 
 	broker    *broker.Broker
 	gauges    broker.Gauges
@@ -64,7 +66,7 @@ func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
 // collect gives the series of each of the families.
 func (e *Exporter) collect() [][]*dto.Metric {
 	series := make([][]*dto.Metric, len(families))
-	node := scrape{opts: &e.opts, conf: e.conf.Load(), conns: e.opts.Connections()}
+	node := scrape{opts: &e.opts, conf: e.conf.Load(), conns: e.opts.Connections(), bindings: e.reportedBindings()}
 	for i := range families {
 		if !families[i].shard {
 			series[i] = families[i].appendSeries(nil, &node)

@@ -40,6 +40,8 @@ type Options struct {
 	Kafka Kafka
 	// KafkaTransactions may be nil.
 	KafkaTransactions KafkaTransactions
+	// Bindings returns this node's figures of routing. It may be nil.
+	Bindings func() []sample.Binding
 	// Ready returns an error if the node is not ready, as /readyz does.
 	Ready func() error
 	// Failures says why replicas on this node are closed, by shard.

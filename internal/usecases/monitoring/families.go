@@ -54,6 +54,7 @@ const (
 	aboutTimers      = "Delayed messages and retries"
 	aboutPops        = "Popped messages"
 	aboutTxns        = "Transactions"
+	aboutRouting     = "Routing"
 	aboutLog         = "Log, views and disk"
 	aboutGroups      = "Topics, groups and clients"
 	aboutConnections = "Connections"
@@ -63,7 +64,7 @@ const (
 )
 
 // families are all metrics, in the order of the documentation.
-var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), removalFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
+var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), routingFamilies(), logFamilies(), removalFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
 	connectionFamilies(), protocolFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 

@@ -108,7 +108,12 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 		return []sample.Standby{{Shard: "broker-a", Node: "d:10911", Region: "west", Lag: 2 * time.Second}}
 	}
 	e.opts.Takeover = func() sample.Takeover { return sample.Takeover{Time: time.Now(), Unsalvaged: []string{"broker-b"}} }
+	e.opts.Bindings = func() []sample.Binding {
+		return []sample.Binding{{Name: "busy", Copies: 900}, {Name: "stopped", Copies: 2, Problem: "its creator was removed"}}
+	}
 	text := ask(e).Body.String()
+	require.Contains(t, text, `metaq_binding_stopped{binding="stopped"} 1`)
+	require.NotContains(t, text, `binding="busy"`)
 	require.Contains(t, text, `metaq_takeover_unsalvaged_shards{cluster="DefaultCluster"} 1`)
 	require.Contains(t, text, `metaq_standby_lag_seconds{region="west",shard="broker-a",standby="d:10911"} 2`)
 	all := text + scrapeOfAFlood(t) + scrapeOfAnArchive(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/transfer/routed"
 	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
 	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
@@ -31,9 +32,10 @@ type contents struct {
 	Arrivals  int64    // messages, ever
 	Closed    bool     // the shard's leader refuses sends
 
-	// The control shard inherits these, so that no spool and no salvage begins again.
+	// The control shard inherits these, so that no spool, salvage or binding stores a message again.
 	Spools   []spooled.Spool
 	Salvaged map[string]takeover.Salvaged
+	Cursors  map[string][]routed.Mark
 }
 
 // inheritance returns the changes that copy a dropped shard's records to the control shard.
@@ -43,6 +45,9 @@ func (c *contents) inheritance() (changes []records.Change) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Salvaged)) {
 		changes = append(changes, salvaging.Progress.Put(key, c.Salvaged[key]))
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Cursors)) {
+		changes = append(changes, routed.PutCursor(key, c.Cursors[key]))
 	}
 	return changes
 }
@@ -59,7 +64,7 @@ var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s
 	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
 	c.pend(g.KafkaTransactions.Open, "%d Kafka transactions are open")
 	r := s.Sampler.Count(ctx)
-	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t }, s.Config())
+	c.add(r, c.addBindings(s, r), func(name string) entry.Topic { t, _ := s.Topic(name); return t }, s.Config())
 	archived, err := s.Archive.Topics()
 	if err != nil {
 		return c, err
@@ -70,7 +75,7 @@ var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s
 		}
 	}
 	c.pend(s.Archive.Health().Expired, "%d expired objects of the archive are not deleted yet (archive-grace)")
-	c.Spools, c.Salvaged = s.Spooled.Spools(), s.Salvager.Records()
+	c.Spools, c.Salvaged, c.Cursors = s.Spooled.Spools(), s.Salvager.Records(), s.Routed.Cursors()
 	c.Permanent, c.Pending = shorten(c.Permanent), shorten(c.Pending)
 	return c, ctx.Err() // after the end of ctx, the reading may be an old one
 })
@@ -81,9 +86,23 @@ func (c *contents) pend(count int64, format string, names ...any) {
 	}
 }
 
-// add sorts the stored messages of a reading into the lists.
-func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topic, settings *config.Config) {
-	subscribed := map[string]bool{}
+// addBindings lists what bindings have left, and returns the topics that they forward.
+func (c *contents) addBindings(s manage.Shard, r *sample.Reading) (forwarded map[string]bool) {
+	forwarded = map[string]bool{}
+	for i := range r.Topics {
+		for _, b := range s.Bindings(r.Topics[i].Name, 0) {
+			forwarded[r.Topics[i].Name] = true
+			c.pend(b.Lag, "%d messages of topic %s are not forwarded by binding %s", r.Topics[i].Name, b.Name)
+		}
+	}
+	for i := range r.Bindings {
+		c.pend(r.Bindings[i].DeadLetters, "%d dead letters of binding %s are neither sent again nor dismissed", r.Bindings[i].Name)
+	}
+	return forwarded
+}
+
+// add sorts the stored messages of a reading into the lists. subscribed has the topics that are read without a group.
+func (c *contents) add(r *sample.Reading, subscribed map[string]bool, configOf func(topic string) entry.Topic, settings *config.Config) {
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		if g.Deleted || definitions.IsSystemGroup(g.Name) {

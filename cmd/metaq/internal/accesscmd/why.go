@@ -14,19 +14,20 @@ import (
 func newWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "why", Short: "Say whether a user's key may do something, and name the deciding rule",
-		Long:    "Decides as the server does while authentication is required. Without a topic and a group it asks about the cluster. The exit code is 1 for a refusal.",
+		Long:    "Decides as the server does while authentication is required. Without a resource it asks about the cluster. The exit code is 1 for a refusal.",
 		Example: "  metaq access why --user shop --action pub --topic orders\n  metaq access why --user billing --action sub --topic orders --group billing --from 10.1.2.3",
 	}
 	f := cmd.Flags()
 	user, action := f.String("user", "", "the `USER`"), f.String("action", "", "the `ACTION`: pub, sub, create, update, delete, get or list")
 	topic, group := f.StringP("topic", "t", "", "the `TOPIC`"), f.StringP("group", "g", "", "the consumer `GROUP`")
+	exchange, transactional := f.String("exchange", "", "the `EXCHANGE`"), f.String("transactional-id", "", "the `ID` of one of Kafka's producers")
 	from := f.String("from", "", "the client's IP `ADDRESS`, for rules with sources")
 	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		if *user == "" || *action == "" {
 			return cli.Usagef("give --user and --action; see %s --help", cmd.CommandPath())
 		}
 		var e access.Explanation
-		q := url.Values{"action": {*action}, "topic": {*topic}, "group": {*group}, "from": {*from}}
+		q := url.Values{"action": {*action}, "topic": {*topic}, "group": {*group}, "exchange": {*exchange}, "transactional_id": {*transactional}, "from": {*from}}
 		if err := c.Do(ctx, http.MethodGet, userPath(*user)+"/why?"+q.Encode(), nil, &e); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func New() *cobra.Command {
 
 func newExport() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "export", Short: "Print topics, groups, access rules, applications and alarm rules as YAML",
+		Use: "export", Short: "Print topics, groups, bindings, access rules, applications and alarm rules as YAML",
 		Long:    "Prints what `metaq definitions import` reads. It has no messages, offsets, passwords or keys.",
 		Example: "  metaq definitions export > metaq.yaml",
 	}
@@ -35,7 +35,7 @@ func newExport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		f := file{Set: s.set, Access: s.exportAccess(), AlarmRules: s.exportAlarmRules()}
+		f := file{Set: s.set, Exchanges: s.exchanges, Bindings: s.bindings, Access: s.exportAccess(), AlarmRules: s.exportAlarmRules()}
 		var withheld []string
 		if f.Applications, withheld = s.exportApplications(); len(withheld) > 0 {
 			cli.Done(cmd, "left out, because an import would grant their withheld rights: the applications for %s", strings.Join(withheld, ", "))

@@ -14,14 +14,17 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
 
 // file is the content of a definitions file.
 type file struct {
 	definitions.Set
-	Access       []account     `json:"access,omitempty"`
-	Applications []application `json:"applications,omitempty"`
-	AlarmRules   []alarmRule   `json:"alarm_rules,omitempty"`
+	Exchanges    []graph.Exchange `json:"exchanges,omitempty"`
+	Bindings     []binding        `json:"bindings,omitempty"`
+	Access       []account        `json:"access,omitempty"`
+	Applications []application    `json:"applications,omitempty"`
+	AlarmRules   []alarmRule      `json:"alarm_rules,omitempty"`
 }
 
 // maxFile is above the limit of other text files, which a topics.json reaches with 3,000 topics.

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
 
 // state is the current definitions of a server.
@@ -21,6 +22,8 @@ type state struct {
 	rules        map[string][]access.Rule // by user
 	applications []approval.Application
 	alarmRules   []alarm.Rule
+	exchanges    []graph.Exchange
+	bindings     []binding
 }
 
 func readState(ctx context.Context, api apiclient.Doer) (*state, error) {
@@ -45,8 +48,10 @@ func readState(ctx context.Context, api apiclient.Doer) (*state, error) {
 	if s.applications, err = apiclient.All[approval.Application](ctx, api, "/applications?limit=1000", 0); err != nil {
 		return nil, err
 	}
-	s.alarmRules, err = apiclient.All[alarm.Rule](ctx, api, "/alarm-rules", 0)
-	return s, err
+	if s.alarmRules, err = apiclient.All[alarm.Rule](ctx, api, "/alarm-rules", 0); err != nil {
+		return nil, err
+	}
+	return s, s.readRouting(ctx, api)
 }
 
 // plan is how a server differs from a file, and the requests that remove the differences.
@@ -86,6 +91,7 @@ func makePlan(ctx context.Context, api apiclient.Doer, f *file) (*plan, error) {
 		p.planAccount(a)
 	}
 	p.planApplications(f, &environment)
+	p.planRouting(f)
 	for _, r := range f.AlarmRules {
 		p.planAlarmRule(r)
 	}

@@ -147,6 +147,9 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 	if m.lastWord > 0 && slices.Contains(kinds, l.words[0]) && takesKind(cmd) { // as in "topic limit orders"
 		arguments, m.terms, m.score = slices.Concat(l.words[:1], arguments), m.terms+1, m.score+terms[0].weight()
 	}
+	if len(arguments) > 1 && slices.Contains(kinds, arguments[0]) && slices.Equal(cli.Placeholders(cmd), []string{strings.ToUpper(arguments[0])}) {
+		m.score += 4 // as in "pause group billing"
+	}
 	m.rewritten = rewrite(cmd, line{arguments, l.flags, l.program})
 	if m.misreads(terms, l.words) {
 		m.score -= 8

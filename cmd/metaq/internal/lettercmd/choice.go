@@ -35,7 +35,7 @@ func choiceFlags(cmd *cobra.Command) *choice {
 	flags.StringVar(&c.From, "from", "", "those from a `PLACE` on: earliest, an offset, a date, or how long ago")
 	flags.StringVar(&c.Until, "until", "", "those before a `PLACE`")
 	flags.StringVarP(&c.Topic, "topic", "t", "", "only those that came from a `TOPIC`")
-	flags.StringVar(&c.Reason, "reason", "", "only with a `REASON`: MAX_ATTEMPTS, GIVEN_UP or NO_ROOM")
+	flags.StringVar(&c.Reason, "reason", "", "only with a `REASON`: MAX_ATTEMPTS, GIVEN_UP, NO_ROOM or REFUSED")
 	flags.StringVar(&c.ErrorKind, "error-kind", "", "only with a `KIND` of error, such as the class of an exception")
 	flags.StringVarP(&c.Key, "key", "k", "", "only with that key")
 	flags.StringVar(&c.Tag, "tag", "", "only with a tag; several are joined by ||")

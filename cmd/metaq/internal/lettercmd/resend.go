@@ -158,7 +158,7 @@ func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel deadletters.
 }
 
 func (r *resend) destination() string {
-	if r.group == letters.SpoolGroup {
+	if letters.ReturnsToTopics(r.group) {
 		return "their topics"
 	}
 	return "group " + r.group

@@ -41,6 +41,23 @@ groups:
       drained: 0
       orders: 2
   - name: caches
+exchanges:
+  - name: events
+    type: topic
+    alternate: rest
+  - name: rest
+    type: fanout
+bindings:
+  - name: priced
+    from: exchange:events
+    to: prices
+    pattern: price.#
+  - name: stocked
+    from: uneven
+    to: exchange:events
+    tags: in || out
+    sql: amount > 0
+    paused: true
 access:
   - person: ada
     rules:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/store"
@@ -21,6 +22,23 @@ const (
 
 // SpoolGroup is no consumer group. Its dead letters are the spooled messages that their topics have refused, and a resend returns them there.
 const SpoolGroup = "METAQ_SPOOL"
+
+// bindingPrefix begins the name under which a binding has dead letters: the copies that their destination has refused.
+const bindingPrefix = "METAQ_BINDING_"
+
+// BindingGroup returns that name. It is no consumer group.
+func BindingGroup(binding string) string { return bindingPrefix + names.StoredGroup(binding) }
+
+// BindingOf is the inverse of BindingGroup.
+func BindingOf(group string) (binding string, ok bool) {
+	binding, ok = strings.CutPrefix(group, bindingPrefix)
+	return names.ShownGroup(binding), ok
+}
+
+// ReturnsToTopics reports whether the dead letters under a name were refused by their topics, to which a resend returns them.
+func ReturnsToTopics(group string) bool {
+	return group == SpoolGroup || strings.HasPrefix(group, bindingPrefix)
+}
 
 // tidyPeriod is how often the records of deleted letters are removed.
 const tidyPeriod = 10 * time.Minute

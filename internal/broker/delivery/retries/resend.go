@@ -46,7 +46,7 @@ func (s *Service) beginResend(ctx context.Context, group string) (*letters.Updat
 	if why := s.store.Refusing.Load(); why != nil {
 		return nil, why
 	}
-	if _, ok := s.store.Group(group); !ok && group != letters.SpoolGroup {
+	if _, ok := s.store.Group(group); !ok && !letters.ReturnsToTopics(group) {
 		return nil, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] not exist", group)
 	}
 	return s.letters.Begin(ctx, group)
@@ -99,7 +99,7 @@ func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, 
 			"send the message to the lite topic again", pos, name)
 	}
 	c.letter, c.route.Topic = letters.LetterOf(&rec), string(origin)
-	if group == letters.SpoolGroup {
+	if letters.ReturnsToTopics(group) {
 		c.send, err = s.copyRefused(c.route.Topic, &rec)
 	} else {
 		c.send, err = s.copyForRetry(ctx, group, c.route.Topic, &rec)
@@ -125,15 +125,16 @@ func (s *Service) copyForRetry(ctx context.Context, group, topic string, letter 
 	return r, nil
 }
 
-// copyRefused makes the copy of a spooled message for its own topic. A delay begins again.
+// copyRefused makes the copy of a refused message for its own topic. A delay begins again.
 func (s *Service) copyRefused(topic string, letter *message.Record) (*sending.Request, error) {
 	if _, ok := s.store.Topic(topic); !ok || strings.HasPrefix(topic, "%") || message.IsSystemTopic(topic) {
-		return nil, refusal.New(refusal.InvalidParameter, "shard %s has no topic %.255s that takes spooled messages: create it there, and send them again",
+		return nil, refusal.New(refusal.InvalidParameter, "shard %s has no topic %.255s that takes the refused messages: create it there, and send them again",
 			s.store.Config().Name, topic)
 	}
 	r := sending.Copy(letter, []byte(topic), 0)
 	r.Properties = message.AppendWithout(nil, sending.Confine(letter.Properties, topic),
-		message.PropertyRetryTopic, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts)
+		message.PropertyRetryTopic, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts,
+		message.PropertyError, message.PropertyErrorKind)
 	return r, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -51,3 +52,22 @@ func ConfinePairs(pairs [][2]string, topic string) [][2]string {
 
 // routingProperties are the properties that can lead a message to another topic, which Confine examines.
 var routingProperties = []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyLiteTopic, message.PropertyRetryTopic}
+
+// DirectsDelivery reports whether a property says when or where one send of a message is delivered, so that a copy must not have it.
+func DirectsDelivery[S string | []byte](name S) bool {
+	switch string(name) {
+	case message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf, message.PropertyProducerGroup,
+		message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset, message.PropertyCRC32, PropertyStartDeliverTime,
+		txn.PropertySender:
+		return true
+	}
+	return len(name) > len(timerPrefix) && string(name[:len(timerPrefix)]) == timerPrefix
+}
+
+// LeadsElsewhere reports whether a property can lead a message to another topic.
+func LeadsElsewhere(name []byte) bool { return slices.Contains(routingProperties, string(name)) }
+
+const timerPrefix = "TIMER_"
+
+// AttributeOrderProperty names the property by which the copies of a topic's messages keep their order.
+const AttributeOrderProperty = "order.property"

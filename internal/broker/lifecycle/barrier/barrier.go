@@ -163,21 +163,21 @@ func (s *Service) ask(ctx context.Context, q Question, awaits map[string]Offsets
 	}
 }
 
-// Finished reports whether a group has handled this shard's messages of a topic before some offsets. Queues that cannot be read any more count as finished.
+// Of returns the barriers of a topic, the oldest first.
+func (s *Service) Of(topic string, id uint64) []Barrier {
+	if row, _ := Topics.Get(s.records, topic); row.Value.ID == id {
+		return row.Value.Barriers
+	}
+	return nil
+}
+
+// Finished reports whether a group has handled this shard's messages of a topic before some offsets.
 func (s *Service) Finished(q Question, ends Offsets) bool {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	group, name := []byte(q.Group), []byte(q.Topic)
-	t, queues := s.store.TopicOf(name), s.store.Queues.Topic(name)
-	if t == nil || t.ID != q.TopicID || queues == nil {
-		return true
-	}
-	for id, end := range ends {
-		if id < 0 || id >= t.ReadQueues || int(id) >= len(queues.Queues) {
-			continue
-		}
-		queue := queues.Queues[id]
-		end = s.beforeLaterBarriers(q, id, min(end, queue.End()))
+	for id, end := range s.awaited(q, ends) {
+		queue := s.store.Queues.Topic(name).Queues[id]
 		oldest, _ := s.pops.Oldest(q.Group, q.Topic, id)
 		next := queue.Isolation().SkipAborted(max(s.store.Offsets.Of(group, name).At(id), queue.Min()))
 		if next < end || oldest < end || s.pops.FIFO(group, name, id).WaitingBetween(0, end) > 0 {
@@ -185,6 +185,27 @@ func (s *Service) Finished(q Question, ends Offsets) bool {
 		}
 	}
 	return true
+}
+
+// Awaited returns the offsets in this shard that a reader has to reach for a barrier. Queues that cannot be read any more count as finished.
+func (s *Service) Awaited(q Question, ends Offsets) Offsets {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	return s.awaited(q, ends)
+}
+
+// awaited implements Awaited. REQUIRES: the state lock, shared.
+func (s *Service) awaited(q Question, ends Offsets) Offsets {
+	t, queues, awaited := s.store.TopicOf([]byte(q.Topic)), s.store.Queues.Topic([]byte(q.Topic)), Offsets{}
+	if t == nil || t.ID != q.TopicID || queues == nil {
+		return nil
+	}
+	for id, end := range ends {
+		if id >= 0 && id < t.ReadQueues && int(id) < len(queues.Queues) {
+			awaited[id] = s.beforeLaterBarriers(q, id, min(end, queues.Queues[id].End()))
+		}
+	}
+	return awaited
 }
 
 // beforeLaterBarriers lowers an awaited offset to the later barriers in its queue. If a shard has lost entries, the offset may lie behind such a

@@ -16,7 +16,7 @@ import (
 // The attributes that give a topic its own retention or compaction settings.
 const (
 	AttributeRetentionTime  = entry.AttributeRetentionTime
-	AttributeRetentionBytes = "retention.bytes" // of all queues of the topic together
+	AttributeRetentionBytes = entry.AttributeRetentionBytes
 
 	AttributeCompactionLag = "compaction.lag"     // in place of the setting compaction-lag
 	AttributeMaxLag        = "compaction.max.lag" // after which a queue is compacted, however little it has grown

@@ -60,7 +60,7 @@ func (e *Event) ShownName() string {
 
 // Kinds lists the kinds of what can be changed.
 var Kinds = []string{
-	"alarm", "alarm-rule", "application", "branch", "cluster", "environment", "group", "kafka-transaction", "key", "kv", "node", "producer", "receiver",
+	"alarm", "alarm-rule", "application", "binding", "branch", "cluster", "environment", "exchange", "group", "kafka-transaction", "key", "kv", "node", "producer", "receiver",
 	"route", "rule", "setting", "shard", "silence", "timer", "token", "topic", "transaction", "user",
 }
 

@@ -35,14 +35,20 @@ func (c *census) readFailures(r *sample.Reading) {
 			continue
 		}
 		g, d := r.Group(name), known[t.Name]
-		if g == nil {
+		binding, ofBinding := letters.BindingOf(name)
+		if g == nil && !ofBinding {
 			continue
 		}
-		g.DeadLetters, g.Died = t.Stored, t.In
+		unhandled := t.Stored
 		set, err := c.Letters.Read(name)
 		if err == nil { // else all count as new
-			g.DeadLetters = set.Counts().New
+			unhandled = set.Counts().New
 		}
+		if g == nil {
+			r.Bindings = append(r.Bindings, sample.Binding{Name: binding, DeadLetters: unhandled})
+			continue
+		}
+		g.DeadLetters, g.Died = unhandled, t.In
 		if (d.in != t.In || d.inBytes != t.InBytes || d.unhandled != g.DeadLetters) && g.DeadLetters > 0 && c.ages.mayRead() {
 			if letter := c.newest(t.Name, set); letter.Stored != 0 {
 				d = cachedDeadLetter{t.In, t.InBytes, g.DeadLetters, letter}
@@ -53,6 +59,7 @@ func (c *census) readFailures(r *sample.Reading) {
 			g.LastDead, c.dead[t.Name] = &d.letter, d
 		}
 	}
+	r.Bindings = sample.SumBindings(r.Bindings)
 }
 
 // groupOfRetryTopic finds the group of a retry topic, whose name goes on with "+topic" or "_topic" if the group pops.

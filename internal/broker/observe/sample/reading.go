@@ -15,6 +15,8 @@ type Reading struct {
 	Replica
 	Topics []Topic
 	Groups []Group
+	// Bindings has only their dead letters. The rest is in [Node.Bindings].
+	Bindings []Binding
 	// MemberLags is for the metrics of the shard's own node, and is not sent to other nodes.
 	MemberLags []MemberLag `json:"-"`
 

@@ -13,6 +13,7 @@ type Sample struct {
 	At       time.Time
 	Topics   []Topic
 	Groups   []Group
+	Bindings []Binding
 	Replicas []Replica // by shard and node
 	Totals   Totals
 	Missing  []string          // shards whose leader did not answer: their part of each number is missing
@@ -48,6 +49,7 @@ type Node struct {
 	Usage       usage.Process
 	Readings    []*Reading
 	Spool       Spool
+	Bindings    []Binding
 	Standby     []Standby // in the shards that it leads
 
 	CertificateExpires time.Time // zero without a certificate from a file
@@ -92,6 +94,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 		}
 		s.Totals.Connections += n.Connections
 		s.Standby = append(s.Standby, n.Standby...)
+		s.Bindings = union(s.Bindings, n.Bindings, (*Binding).Add)
 		for _, reading := range n.Readings {
 			r := reading.Replica
 			i := slices.Index(s.Missing, r.Shard)
@@ -118,6 +121,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 func (s *Sample) add(r *Reading) {
 	s.Topics, s.Groups = union(s.Topics, r.Topics, (*Topic).add), union(s.Groups, r.Groups, (*Group).add)
 	s.ProducerGroups = union(s.ProducerGroups, r.ProducerGroups, (*ProducerGroup).add)
+	s.Bindings = union(s.Bindings, r.Bindings, (*Binding).Add)
 	for group, users := range r.Producers {
 		if s.Producers == nil {
 			s.Producers = map[string][]string{}

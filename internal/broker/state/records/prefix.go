@@ -1,6 +1,10 @@
 package records
 
-import "github.com/metaqio/metaq/internal/storage/view/record"
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/view/record"
+)
 
 // WithPrefix returns the records whose keys begin with a prefix, in order, as they were at one moment.
 func (t Table[T]) WithPrefix(s *Store, prefix string) []Row[T] {
@@ -16,4 +20,11 @@ func (t Table[T]) WithPrefix(s *Store, prefix string) []Row[T] {
 		rows[i] = t.decode(s, r)
 	}
 	return rows
+}
+
+// Keys returns the keys of all records, in order.
+func (t Table[T]) Keys(s *Store) []string {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	return slices.Clone(s.store.Records.Table(string(t)).Keys(""))
 }

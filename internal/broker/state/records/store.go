@@ -132,6 +132,11 @@ func (s *Store) WriteAll(ctx context.Context, changes ...Change) error {
 	return s.writeAll(ctx, false, changes)
 }
 
+// WriteAllSynced is WriteAll for changes that have to survive a power cut with async durability too.
+func (s *Store) WriteAllSynced(ctx context.Context, changes ...Change) error {
+	return s.writeAll(ctx, true, changes)
+}
+
 func (s *Store) writeAll(ctx context.Context, sync bool, changes []Change) error {
 	from, size := 0, 0
 	for i, c := range changes {

@@ -75,7 +75,7 @@ func (w *Writer) Run(ctx context.Context, failed func(error)) {
 		w.queued, w.stored = nil, make(chan struct{})
 		w.lazy.Stop()
 		w.mu.Unlock()
-		for err := w.records.writeAll(ctx, true, changes); err != nil; err = w.records.writeAll(ctx, true, changes) {
+		for err := w.records.WriteAllSynced(ctx, changes...); err != nil; err = w.records.WriteAllSynced(ctx, changes...) {
 			if !period.Sleep(ctx, retryPause) {
 				return
 			}

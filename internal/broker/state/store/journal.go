@@ -2,6 +2,7 @@ package store
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -11,6 +12,9 @@ import (
 
 // journalLength is how many changes a journal keeps at least.
 const journalLength = 1024
+
+// ProgressPrefix begins the names of the tables that change with the flow of messages. The journal leaves them out.
+const ProgressPrefix = "progress-"
 
 // Change names a row that a command has put or deleted.
 type Change struct {
@@ -70,10 +74,14 @@ func (j *Journal) FoldCommand(_ shard.At, raw entry.Raw) error {
 	if err != nil {
 		return err
 	}
+	change := changeOf(command)
+	if change.Kind == entry.KindPutRecord && strings.HasPrefix(change.Scope, ProgressPrefix) {
+		return nil
+	}
 	if len(j.changes) == 2*journalLength {
 		j.changes, j.first = slices.Delete(j.changes, 0, journalLength), j.first+journalLength
 	}
-	j.changes = append(j.changes, changeOf(command))
+	j.changes = append(j.changes, change)
 	j.notify()
 	return nil
 }

@@ -55,3 +55,19 @@ func callAPI(ctx context.Context, r *request) *protocol.Command {
 	}
 	return r.json(response)
 }
+
+// PUBLISH (30011): gives a message to an exchange.
+func publish(ctx context.Context, r *request) *protocol.Command {
+	var h protocol.PublishRequest
+	if err := h.Decode(&r.Ext); err != nil {
+		return r.fail(err)
+	}
+	if r.opts.Publish == nil {
+		return r.Reply(protocol.RespRequestCodeNotSupported, "there are no exchanges")
+	}
+	copies, err := r.opts.Publish(ctx, r.caller, h.Exchange, r.Body)
+	if err != nil {
+		return r.fail(err)
+	}
+	return r.json(copies)
+}

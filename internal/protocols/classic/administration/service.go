@@ -28,6 +28,8 @@ type Options struct {
 	SetOnShard func(ctx context.Context, shard string, changes map[string]string, by *broker.Caller) (remark string, err error)
 	// API answers an HTTP request of the API with its response (CALL_API); may be nil.
 	API func(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error)
+	// Publish routes a message in JSON from an exchange, and returns its copies in JSON (PUBLISH); may be nil.
+	Publish func(ctx context.Context, by *broker.Caller, exchange string, message []byte) ([]byte, error)
 	// Control gives a frame to [Service.ServeShared] of the control shard's leader. It is set for the other shards of a cluster.
 	Control func(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error)
 	// Settle waits for the other shards to have a change. It is set for the control shard.

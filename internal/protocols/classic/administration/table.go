@@ -46,6 +46,7 @@ var handlers = map[int32]handler{
 	protocol.ReqCloneGroupOffset:                     cloneOffsets,
 	protocol.ReqDeleteOffsets:                        deleteOffsets,
 	protocol.ReqCallApi:                              callAPI,
+	protocol.ReqPublish:                              publish,
 	protocol.ReqResendDeadLetter:                     resendDeadLetter,
 	protocol.ReqConsumeMessageDirectly:               consumeDirectly,
 	protocol.ReqGetConsumerRunningInfo:               runningInfo,

@@ -39,13 +39,14 @@ const (
 	NamesLater
 	// ReadsLog: the handler may wait for the budget of disk reads.
 	ReadsLog
-	// AsksClient: the handler waits for the answer of another client, so it needs a goroutine outside the pool.
+	// AsksClient: the handler waits for the answer of another client or shard, so it needs a goroutine outside the pool.
 	AsksClient
 )
 
 // rules has every known request code.
 var rules = map[int32]Rule{
 	// Producers.
+	protocol.ReqPublish:            {admission.Send, admission.Exchange, AsksClient},
 	protocol.ReqSendMessage:        {admission.Send, admission.Topic, PlainSend | StoresMessages},
 	protocol.ReqSendMessageV2:      {admission.Send, admission.Topic, PlainSend | StoresMessages},
 	protocol.ReqSendBatchMessage:   {admission.Send, admission.Topic, PlainSend | StoresMessages},

@@ -110,15 +110,22 @@ func (k *Kit) Pairs(field string, old map[string]string) map[string]string {
 	for name := range old {
 		changed[name] = ""
 	}
+	maps.Copy(changed, k.AllPairs(field))
+	maps.DeleteFunc(changed, func(name, value string) bool { return old[name] == value })
+	return changed
+}
+
+// AllPairs parses lines of name=value, and keeps those with an empty value.
+func (k *Kit) AllPairs(field string) map[string]string {
+	pairs := map[string]string{}
 	for line := range strings.Lines(k.Param(field)) {
 		if name, value, ok := strings.Cut(line, "="); ok {
-			changed[strings.TrimSpace(name)] = strings.TrimSpace(value)
+			pairs[strings.TrimSpace(name)] = strings.TrimSpace(value)
 		} else if line = strings.TrimSpace(line); line != "" {
 			k.Reject("%s: %.40q does not have the form name=value.", field, line)
 		}
 	}
-	maps.DeleteFunc(changed, func(name, value string) bool { return old[name] == value })
-	return changed
+	return pairs
 }
 
 // Field returns a form field that keeps the user's input.

@@ -20,6 +20,7 @@ func TestNoTextBecomesMarkup(t *testing.T) {
 	for _, block := range []Block{
 		table, &Card{Title: x, Actions: links}, Columns{Note(x), nil}, Notice{Title: x, Text: x}, Empty{x, x}, Code(x), Links(links),
 		Tiles{{x, x, script, chart, x, x}}, Facts{{x, Cell{Text: x + "`" + x, Prose: true}}}, Steps{{x, x, x, x, script, x}},
+		Draw(x, []Box{{Title: x, Text: x, Hint: x, URL: script, Shape: x, Tone: x}, {}}, []Arrow{{To: 1, Tone: x}}),
 		Form{URL: script, Fields: []Field{field, field.As("textarea"), field.As("hidden"), {Options: []Option{{x, x}}}}, Submit: link, Cancel: link},
 	} {
 		var html strings.Builder

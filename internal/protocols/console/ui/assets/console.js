@@ -4,7 +4,7 @@ const blocks = document.getElementById("blocks");
 const pause = document.getElementById("pause");
 const stale = document.getElementById("stale");
 const words = document.body.dataset;
-const focusable = "a, button, input, select, pre, summary";
+const focusable = "a, button, input, select, pre, summary, .graph";
 let paused = false;
 
 function addCopyButtons() {
@@ -48,7 +48,9 @@ async function reload() {
   }
   const unfolded = [...blocks.querySelectorAll(".fold[open]")].map(foldName);
   for (const fold of fresh.querySelectorAll(".fold")) fold.open = unfolded.includes(foldName(fold));
+  const { scrollLeft, scrollTop } = blocks.querySelector(".graph") ?? {};
   blocks.replaceChildren(...fresh.childNodes);
+  blocks.querySelector(".graph")?.scrollTo(scrollLeft, scrollTop);
   addCopyButtons();
   blocks.querySelectorAll(focusable)[focus]?.focus({ preventScroll: true });
 }

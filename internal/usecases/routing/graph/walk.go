@@ -1,0 +1,151 @@
+package graph
+
+// Path is a series of bindings from a source on. A [Walk] has one Path for each series.
+type Path struct {
+	Binding *Binding // the last one
+	Parent  *Path    // nil for the first
+	Stop    error    // why a binding of the series does not act now
+
+	first int64 // the ID of the first binding
+	to    *visit
+	next  map[*Binding]*Path
+}
+
+// Count adds copies to the counters of the path's bindings.
+func (p *Path) Count(copies int64) {
+	for ; p != nil; p = p.Parent {
+		p.Binding.Copies.Add(copies)
+	}
+}
+
+// Match is a topic that gets a message.
+type Match struct {
+	Path  *Path // one that is not stopped, if there is such a path
+	First int64 // the ID of the oldest binding of the source that leads there
+}
+
+// visit is how the current message has reached a node.
+type visit struct {
+	node    Node
+	isTopic bool
+	message int  // the number of the last message that has reached the node
+	open    bool // by a path that is not stopped
+	match   int  // the index of a topic's match
+}
+
+// Walk routes a series of messages. It asks only once whether a binding may act, so it should be short-lived. It is for one goroutine.
+type Walk struct {
+	graph    *Graph
+	check    func(*Binding) error
+	root     Path
+	visits   map[Node]*visit
+	patterns matcher
+
+	message *Message
+	number  int
+	matches []Match
+}
+
+// NewWalk begins a walk. check says why a binding may not act, and must not use the graph.
+func (g *Graph) NewWalk(check func(*Binding) error) *Walk {
+	return &Walk{graph: g, check: check, visits: map[Node]*visit{}}
+}
+
+// FromTopic returns one match for each topic to which some bindings of a topic lead a message. The result is valid until the next call.
+func (w *Walk) FromTopic(bindings []*Binding, m *Message) []Match {
+	w.graph.mu.RLock()
+	defer w.graph.mu.RUnlock()
+	w.begin(m)
+	for _, b := range bindings {
+		if b.condition.matches(m, &w.patterns) {
+			w.follow(nil, b)
+		}
+	}
+	return w.matches
+}
+
+// FromExchange is FromTopic for a message that is published to an exchange.
+func (w *Walk) FromExchange(name string, m *Message) []Match {
+	w.graph.mu.RLock()
+	defer w.graph.mu.RUnlock()
+	w.begin(m)
+	w.reach(w.visitOf(ExchangeNode(name)), nil)
+	return w.matches
+}
+
+func (w *Walk) begin(m *Message) { w.message, w.number, w.matches = m, w.number+1, w.matches[:0] }
+
+func (w *Walk) visitOf(n Node) *visit {
+	if w.visits[n] == nil {
+		w.visits[n] = &visit{node: n, isTopic: n.IsTopic()}
+	}
+	return w.visits[n]
+}
+
+func (w *Walk) follow(parent *Path, b *Binding) {
+	owner := parent
+	if owner == nil {
+		owner = &w.root
+	}
+	p := owner.next[b]
+	if p == nil {
+		p = &Path{Binding: b, Parent: parent, Stop: owner.Stop, first: b.ID, to: w.visitOf(b.To)}
+		if parent != nil {
+			p.first = parent.first
+		}
+		if p.Stop == nil {
+			p.Stop = b.StoppedBy(w.check(b))
+		}
+		if owner.next == nil {
+			owner.next = map[*Binding]*Path{}
+		}
+		owner.next[b] = p
+	}
+	w.reach(p.to, p)
+}
+
+// reach passes the message to a node once, or a second time if only stopped paths have led there so far.
+func (w *Walk) reach(v *visit, by *Path) {
+	open, again := by == nil || by.Stop == nil, v.message == w.number
+	if again && (v.open || !open) {
+		return
+	}
+	v.message, v.open = w.number, open
+	switch {
+	case v.isTopic && again:
+		w.matches[v.match].Path = by
+	case v.isTopic:
+		v.match, w.matches = len(w.matches), append(w.matches, Match{by, by.first})
+	default:
+		w.exchange(w.graph.nodes[v.node], by)
+	}
+}
+
+func (w *Walk) exchange(n *node, by *Path) {
+	if n == nil || n.exchange == nil {
+		return
+	}
+	matched := false
+	followAll := func(list []*Binding) {
+		for _, b := range list {
+			if n.exchange.Type != Headers || b.matchesHeaders(w.message) {
+				matched = true
+				w.follow(by, b)
+			}
+		}
+	}
+	switch n.exchange.Type {
+	case Direct:
+		followAll(n.out[string(w.message.Tag)])
+	case Topic:
+		var few [8]*trie // the next exchange uses the matcher again
+		for _, end := range append(few[:0], w.patterns.match(&n.patterns, w.message.Tag)...) {
+			followAll(n.out[end.pattern])
+		}
+	case Fanout, Headers:
+		followAll(n.out[""])
+	}
+	if !matched && n.exchange.Alternate != "" {
+		w.reach(w.visitOf(ExchangeNode(n.exchange.Alternate)), by)
+	}
+}

@@ -1,0 +1,154 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/base/panics"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/messaging"
+	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
+	"github.com/metaqio/metaq/message"
+)
+
+// maxParallelTopics bounds the destinations to which one request sends at a time.
+const maxParallelTopics = 16
+
+// Published is the outcome of a message that was given to an exchange.
+type Published struct {
+	ID     string `json:"id" doc:"Of all its copies."`
+	Copies []Copy `json:"copies" doc:"Empty if no binding has matched. The message is then stored nowhere."`
+}
+
+// Copy is the outcome of one copy.
+type Copy struct {
+	Topic   string `json:"topic"`
+	Binding string `json:"binding"`
+	messaging.Outcome
+	Skipped string `json:"skipped,omitempty" doc:"Why the copy was not attempted: a binding on its way is paused or stopped."`
+}
+
+// pendingCopy is a copy that is to be sent.
+type pendingCopy struct {
+	message messaging.Outgoing
+	path    *graph.Path
+	result  *Copy
+}
+
+// Publish routes messages from an exchange, and returns when all copies have an outcome. An error says that nothing was stored.
+func (s *Service) Publish(ctx context.Context, c *broker.Caller, exchange string, messages []messaging.Outgoing) ([]Published, error) {
+	if err := s.manage.Admit(c, admission.Send, admission.Exchange.Named(exchange)); err != nil {
+		return nil, err
+	}
+	if s.graph().Exchange(exchange) == nil {
+		return nil, noExchange(exchange)
+	}
+	results, byTopic, total := make([]Published, len(messages)), map[string][]pendingCopy{}, 0
+	walk := s.graph().NewWalk(s.opts.Graph.Check)
+	for i, o := range messages {
+		o.ID = cmp.Or(o.ID, o.Properties[message.PropertyUniqueKey], message.NewUniqueKey())
+		properties, err := s.checkPublished(&o)
+		if err != nil {
+			return nil, refusal.New(refusal.Of(err).Reason, "messages[%d]: %v", i, err)
+		}
+		matches := s.match(walk, graph.ExchangeNode(exchange), new(graph.MessageOf(properties)))
+		if total += len(matches); total > MaxFanOut {
+			return nil, invalid("the messages up to messages[%d] would have %d copies, and the limit of a request is %d: nothing was stored", i, total, MaxFanOut)
+		}
+		results[i] = Published{o.ID, make([]Copy, len(matches))}
+		for k, match := range matches {
+			topic, result := string(match.Path.Binding.To), &results[i].Copies[k]
+			result.Topic, result.Binding = topic, match.Path.Binding.Name
+			if match.Path.Stop != nil {
+				result.Skipped = match.Path.Stop.Error()
+				continue
+			}
+			byTopic[topic] = append(byTopic[topic], pendingCopy{o, match.Path, result})
+		}
+	}
+	topics := slices.Sorted(maps.Keys(byTopic))
+	panics.Parallel(len(topics), maxParallelTopics, func(i int) { s.sendCopies(ctx, c, topics[i], byTopic[topics[i]]) })
+	return results, nil
+}
+
+// PublishJSON is Publish for one message in JSON, which a request of the classic protocol has carried.
+func (s *Service) PublishJSON(ctx context.Context, c *broker.Caller, exchange string, body []byte) ([]byte, error) {
+	var m messaging.Outgoing
+	if err := json.Unmarshal(body, &m); err != nil {
+		return nil, invalid("the body is no message: %.200v", err)
+	}
+	results, err := s.Publish(ctx, c, exchange, []messaging.Outgoing{m})
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(results[0])
+}
+
+// checkPublished refuses a message that no topic would take, or that names its own place. It returns the encoded properties.
+func (s *Service) checkPublished(o *messaging.Outgoing) ([]byte, error) {
+	if o.Shard != "" || o.Queue != nil {
+		return nil, invalid("a message for an exchange names no shard and no queue")
+	}
+	if o.Body == nil && o.BodyBase64 == nil {
+		return nil, invalid(`it has no body: give it body or body_base64, or "body": "" for an empty message`)
+	}
+	for name := range o.Properties {
+		if sending.LeadsElsewhere([]byte(name)) {
+			return nil, invalid("the property %s would lead the copies elsewhere than to their destinations", name)
+		}
+	}
+	return o.Check(s.control.Config().MaxMessageBytes)
+}
+
+// sendCopies sends the copies for one topic in their order, and stops at the first that fails.
+func (s *Service) sendCopies(ctx context.Context, publisher *broker.Caller, topic string, copies []pendingCopy) {
+	var failed error
+	for len(copies) > 0 {
+		creator, count := copies[0].path.Binding.Creator, 1
+		for count < len(copies) && copies[count].path.Binding.Creator == creator {
+			count++
+		}
+		var outcomes []messaging.Outcome
+		if failed == nil {
+			outcomes, failed = s.sendAs(ctx, publisher, &creator, topic, copies[:count])
+		}
+		for i, one := range copies[:count] {
+			if outcomes == nil {
+				one.result.Problem = problem.Of(failed)
+				continue
+			}
+			one.result.Outcome = outcomes[i]
+			if one.result.Problem == nil {
+				one.path.Count(1)
+			} else {
+				failed = one.result.Problem
+			}
+		}
+		copies = copies[count:]
+		if failed != nil {
+			failed = messaging.NotAttempted()
+		}
+	}
+}
+
+func (s *Service) sendAs(ctx context.Context, publisher *broker.Caller, creator *graph.Creator, topic string, copies []pendingCopy) ([]messaging.Outcome, error) {
+	id, err := s.opts.Graph.Identity(creator)
+	if err != nil {
+		return nil, copies[0].path.Binding.StoppedBy(err)
+	}
+	id.Addr = publisher.Addr
+	messages := make([]messaging.Outgoing, len(copies))
+	for i, one := range copies {
+		messages[i] = one.message
+		messages[i].Properties = without(one.message.Properties, message.PropertyBinding)
+		messages[i].Properties[message.PropertyBinding] = one.path.Binding.Name
+	}
+	return s.opts.Messaging.SendAll(ctx, &broker.Caller{Identity: id}, topic, messages)
+}
