@@ -151,6 +151,9 @@ func (o operationInput) value(in *fuzzinput.Source, path, field string) any {
 	case "bool":
 		return in.OneIn(3)
 	case "binary":
+		if parent, ok := strings.CutSuffix(path, ".From"); ok && o.kinds[parent+".Addr"] != "" { // that of an identity has no port
+			return netip.MustParseAddr("127.0.0.1")
+		}
 		return netip.MustParseAddrPort("127.0.0.1:1")
 	case "time":
 		return time.Unix(in.Number(32), 0)

@@ -25,6 +25,15 @@ type Delivery struct {
 	Parts   []Part
 }
 
+func (d *Delivery) isConsistent() bool {
+	within := func(indexes []int32, length int) bool {
+		return !slices.ContainsFunc(indexes, func(i int32) bool { return i < 0 || int(i) >= length })
+	}
+	return !slices.ContainsFunc(d.Parts, func(p Part) bool {
+		return len(p.Senders) != len(p.Records) || len(p.Queues) != len(p.Records) || !within(p.Records, len(d.Records)) || !within(p.Senders, len(d.Senders))
+	})
+}
+
 // Sender is the binding that makes a copy, with the identity by whose rights it acts.
 type Sender struct {
 	Binding  string
@@ -84,6 +93,9 @@ func New(st *store.Store, reg *registry.Registry, rec *records.Store, send *send
 // Deliver stores copies, synced, and returns a result for each part. Concurrent deliveries share their entries. After an error, any prefix of
 // a part may be stored, also later.
 func (s *Service) Deliver(ctx context.Context, at Node, d *Delivery) ([]Result, error) {
+	if !d.isConsistent() {
+		return nil, refusal.New(refusal.InvalidParameter, "a delivery names originals, senders or queues that it does not have")
+	}
 	j := &job{Delivery: d, results: make([]Result, len(d.Parts)), done: make(chan struct{})}
 	s.mu.Lock()
 	s.waiting = append(s.waiting, j)

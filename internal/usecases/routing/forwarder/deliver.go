@@ -31,6 +31,9 @@ var deliverOp = leader.Op[*deliverRequest, []routed.Result]{Name: "deliver-copie
 
 // serveDelivery refuses copies that were placed by an old route, which a barrier of their topic may no longer await.
 func (s *Service) serveDelivery(ctx context.Context, at leader.Shard, r *deliverRequest) ([]routed.Result, error) {
+	if len(r.Routes) != len(r.Parts) {
+		return nil, refusal.New(refusal.InvalidParameter, "a delivery has %d parts, but %d routes", len(r.Parts), len(r.Routes))
+	}
 	d := r.Delivery
 	d.Parts = slices.Clone(d.Parts)
 	var outdated []int
