@@ -279,7 +279,7 @@ func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
 	require.Eventually(t, func() bool {
 		var status archival.ArchiveStatus
 		l.json("archive status", &status)
-		_, err := os.Stat(filepath.Join(l.data, "broker-a", "log", "00000000000000000000")) // the log drops it some time after its messages are copied
+		_, err := os.Stat(filepath.Join(l.data, "broker-a", "log", "00000000000000000000.log")) // the log drops it some time after its messages are copied
 		return status.RetainedBytes > 0 && errors.Is(err, fs.ErrNotExist)
 	}, time.Minute, 20*time.Millisecond)
 	l.ok("message send -t audit --body logged")
