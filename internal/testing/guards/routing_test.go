@@ -78,7 +78,7 @@ func (p chain) outcome(c *cell) (refusal error) {
 		return refusal != nil && isGuarded && c.column.explains(refusal)
 	})
 	if c.broken != nil {
-		c.broken = fmt.Errorf("%w; the binding is %s: %v", c.broken, b.State, refusal)
+		c.broken = fmt.Errorf("%w; the binding is %s: %w", c.broken, b.State, refusal)
 	} else if refusal != nil { // a binding's state does not come from the forwarder alone, which gets the time to do wrong
 		<-time.After(withdrawalTime)
 	}

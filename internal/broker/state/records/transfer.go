@@ -2,7 +2,6 @@ package records
 
 import (
 	"context"
-	"sync"
 
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -21,16 +20,6 @@ type Transfer struct {
 	term    uint64
 	pending chan struct{} // closed when the outcome of the last entry is known; nil before the first
 	ended   bool
-}
-
-// batches keeps the buffers of entries between transfers, because they are large.
-var batches sync.Pool
-
-func newBatch() *shard.Batch {
-	if b, ok := batches.Get().(*shard.Batch); ok {
-		return b
-	}
-	return new(shard.Batch)
 }
 
 // BeginTransfer waits for the previous transfer and for the outcome of its last entry. Call End afterwards.
@@ -57,7 +46,7 @@ func (t *Transfer) begin(ctx context.Context) error {
 		}
 	}
 	st := t.records.store
-	if t.term, t.Tx.Batch = st.Term(), newBatch(); t.term == 0 && st.Replicated() { // the term is read before the views
+	if t.term, t.Tx.Batch = st.Term(), new(shard.Batch); t.term == 0 && st.Replicated() { // the term is read before the views
 		return refusal.ErrFollower
 	}
 	return st.Allow(entry.KindPutRecord)
@@ -67,11 +56,6 @@ func (t *Transfer) begin(ctx context.Context) error {
 func (t *Transfer) End() {
 	if !t.ended {
 		t.ended = true
-		if b := t.Tx.Batch; b != nil {
-			t.Tx.Batch = new(shard.Batch)
-			b.Reset()
-			batches.Put(b)
-		}
 		t.records.transfers <- t.pending
 	}
 }
@@ -97,25 +81,20 @@ func (t *Transfer) Fill(add func() error) error {
 // Commit stores the entry with the changes, unless both are empty, and begins the next entry. Conditions of changes are not checked.
 // If ctx ends first, the entry may be stored all the same.
 func (t *Transfer) Commit(ctx context.Context, changes ...Change) error {
-	tx, next := t.Tx, new(shard.Batch)
-	defer func() { tx.Batch = next }()
+	tx := t.Tx
+	defer func() { tx.Batch = new(shard.Batch) }()
 	for _, c := range changes {
 		if err := c.check(); err != nil {
 			return err
 		}
 		tx.Batch.Command(&c.put)
 	}
-	if !tx.Batch.Empty() {
-		pending := make(chan struct{})
-		t.pending, tx.Batch.Done = pending, func(*shard.Batch) { close(pending) }
-		tx.Begin(tx.Batch)
-		tx.Durable = true
-		if err := tx.Commit(t.records.store.InTerm(ctx, t.term)); err != nil {
-			return err // the log writer may still have the batch
-		}
+	if tx.Batch.Empty() {
+		return nil
 	}
-	next = tx.Batch
-	next.Reset()
-	next.Done = nil
-	return nil
+	pending := make(chan struct{})
+	t.pending, tx.Batch.Done = pending, func(*shard.Batch) { close(pending) }
+	tx.Begin(tx.Batch)
+	tx.Durable = true
+	return tx.Commit(t.records.store.InTerm(ctx, t.term))
 }

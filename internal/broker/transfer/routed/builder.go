@@ -25,6 +25,8 @@ const (
 	maxJobBytes = 16 << 20
 	// cursorBytes is more than the record of a cursor takes in an entry.
 	cursorBytes = 1 << 10
+	// addedBytes is about what a copy has more than its original.
+	addedBytes = 64
 	// creationTime bounds the creation of a topic for dead letters, for which all deliveries wait.
 	creationTime = 2 * time.Second
 )
@@ -89,12 +91,26 @@ func (b *builder) addJob(ctx context.Context, j *job) error {
 		callers[i].Identity = j.Senders[i].Identity
 	}
 	b.budget = maxJobBytes
+	b.reserve(j)
 	for i := range j.Parts {
 		if err := b.addPart(ctx, j, &j.Parts[i], callers, &j.results[i]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// reserve grows the entry once for the copies of a job, instead of many times.
+func (b *builder) reserve(j *job) {
+	batch, copies, bytes := b.transfer.Tx.Batch, 0, 0
+	for i := range j.Parts {
+		for _, original := range j.Parts[i].Records {
+			if len(batch.Records)+bytes < b.store.Shard.MaxBatch() {
+				copies, bytes = copies+1, bytes+len(j.Records[original])+addedBytes
+			}
+		}
+	}
+	batch.Records, batch.Msgs = slices.Grow(batch.Records, bytes), slices.Grow(batch.Msgs, copies)
 }
 
 func (b *builder) cursorOf(from *Source, to Topic) *cursor {
