@@ -15,6 +15,9 @@ func (b *Broker) SetOffsets(ctx context.Context, c *Caller, r *pulling.SetReques
 
 // OffsetsOf lists the committed offsets of a group; see [pulling.Service.OffsetsOf].
 func (b *Broker) OffsetsOf(ctx context.Context, c *Caller, group string) ([]pulling.QueueOffset, error) {
+	if err := b.ConfirmLead(ctx); err != nil { // from an old offset, a transactional loop would process its inputs twice
+		return nil, err
+	}
 	return b.pulling.OffsetsOf(ctx, c, group)
 }
 

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
-	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // A deposed leader lacks the messages of its successor. If it corrected an offset beyond its end, the consumer would skip messages: RocketMQ's
@@ -33,7 +32,7 @@ func (b *Broker) leadCheck() func(context.Context) error {
 			return nil
 		}
 		number := checks.begun.Add(1)
-		err := b.store.Do(ctx, &entry.AuditRecord{What: "confirm the lead"}) // unlike Fence, it does not raise the data format
+		err := b.store.ConfirmTerm(ctx)
 		if err == nil {
 			checks.passed = number
 		}

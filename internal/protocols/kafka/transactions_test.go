@@ -496,3 +496,23 @@ func TestABindingForwardsOnlyCommittedRecords(t *testing.T) {
 	a.abort()
 	await("before", "committed", "plain")
 }
+
+// A newer leader may have committed a transaction, whose inputs a loop would process again from an old offset.
+func TestALeaderThatIsCutOffReportsNoOffsets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	r.until("t", -1, func(c conn) error { return kerr.ErrorForCode(c.tryCreate("t", 1).ErrorCode) })
+	fetch := func(c conn, stable bool) error {
+		return kerr.ErrorForCode(do[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{
+			Version: 7, Group: "g", RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}},
+		}).ErrorCode)
+	}
+	for _, stable := range []bool{true, false} {
+		r.until("t", -1, func(c conn) error { return fetch(c, stable) })
+		c, old := r.leader("t", -1)
+		r.nodes.Isolate(r.nodes[old])
+		require.True(t, kerr.IsRetriable(fetch(c, stable)), "RequireStable=%v", stable)
+		r.nodes.Heal(r.nodes[old])
+		require.NoError(t, r.nodes.WaitHealthy())
+	}
+}

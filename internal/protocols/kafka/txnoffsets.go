@@ -120,5 +120,5 @@ func (c *call) unstableOffsets(group string, requireStable bool) (map[kafkatxn.P
 	if err != nil {
 		return nil, err
 	}
-	return transactions.Unstable(group), nil
+	return transactions.ConfirmedUnstable(c.ctx, group)
 }

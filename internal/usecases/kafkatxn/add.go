@@ -180,3 +180,11 @@ func (c *Coordinator) Unstable(group string) map[Partition]int {
 	defer c.mu.Unlock()
 	return maps.Clone(c.pending[group])
 }
+
+// ConfirmedUnstable is [Coordinator.Unstable], but fails on a deposed leader, whose successor may have further transactions.
+func (c *Coordinator) ConfirmedUnstable(ctx context.Context, group string) (map[Partition]int, error) {
+	if err := c.control.ConfirmLead(ctx); err != nil {
+		return nil, err
+	}
+	return c.Unstable(group), nil
+}

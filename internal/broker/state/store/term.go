@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -60,6 +61,27 @@ func (s *Store) StillLeads(ctx context.Context) error {
 		return shard.ErrNotLeader
 	}
 	return nil
+}
+
+// ConfirmTerm stores an entry without effect. Unlike Do, it returns [shard.ErrNotLeader] when this node steps down, although the entry's
+// outcome stays unknown for as long as the node is cut off.
+func (s *Store) ConfirmTerm(ctx context.Context) error {
+	done := make(chan error, 1)
+	batch := &shard.Batch{Done: func(b *shard.Batch) { done <- b.Err }}
+	batch.Command(&entry.AuditRecord{What: "confirm the lead"}) // unlike Fence, it does not raise the data format
+	s.bind(ctx, batch)
+	term := batch.Term
+	s.Shard.SubmitAsync(batch)
+	for changed := s.Shard.StatusChanged(); s.Shard.LeadingTerm() == term; changed = s.Shard.StatusChanged() {
+		select {
+		case err := <-done:
+			return err
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return shard.ErrNotLeader
 }
 
 // bind gives the batch of a replica its term.
