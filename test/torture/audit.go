@@ -56,6 +56,9 @@ func (a *actor) drain() bool {
 		}
 		if len(open) == 0 {
 			open = []violation{{rule: "drain", text: idle.Error()}}
+			if lag, ok := errors.AsType[lagError](idle); ok {
+				lag.group.lagging.Add(1)
+			}
 		}
 	}
 	a.abort(open...)
@@ -79,6 +82,11 @@ func (a *actor) isSpooled(v violation) (is bool) {
 	return is
 }
 
+type lagError struct {
+	error
+	group *group
+}
+
 // checkIdle fails while the server reports lag or an undecided message for the topic.
 func (a *actor) checkIdle() error {
 	for _, g := range a.topic.groups {
@@ -87,7 +95,7 @@ func (a *actor) checkIdle() error {
 			return err
 		}
 		if status.Lag > 0 || status.Missing != nil {
-			return fmt.Errorf("%s has handled all messages, but its lag is %d: %+v %s", g.name, status.Lag, status.Queues, status.Missing)
+			return lagError{fmt.Errorf("%s has handled all messages, but its lag is %d: %+v %s", g.name, status.Lag, status.Queues, status.Missing), g}
 		}
 	}
 	for _, list := range []string{"/timers", "/transactions", "/kafka-transactions"} {

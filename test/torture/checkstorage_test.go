@@ -97,7 +97,14 @@ var storageAnomalies = []anomaly{
 			s.send(unknown).topic, s.topic.born = &topic{name: s.topic.name}, second(60)
 			s.inspect = func(c *checker) { c.checkStranger(s.first()) }
 		},
-		why: lateRequest, cause: strikes(0, 0, 61), misses: misses{"the node has thawed before": strikes(0, 0, 30)},
+		why: lateRequest, cause: strikes(0, 0, 61), misses: misses{
+			"the node has thawed before": strikes(0, 0, 30),
+			"the send has succeeded at once": func(s *script) {
+				strikes(0, 0, 61)(s)
+				m := s.first()
+				m.repeated, m.events[0].outcome, m.events[0].end = true, succeeded, m.events[0].start
+			},
+		},
 	},
 }
 

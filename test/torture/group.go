@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client"
@@ -27,6 +28,7 @@ type group struct {
 	members []int
 	dead    map[int]bool  // the numbers of the messages with a new dead letter, by the latest audit; guarded by the history's lock
 	audited time.Duration // when that audit asked for the dead letters; guarded likewise
+	lagging atomic.Int32  // the audits at which it had lag although it had handled all messages
 }
 
 func newGroups(t *topic, f *feature) (groups []*group) {

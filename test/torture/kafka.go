@@ -228,7 +228,7 @@ func consumeKafka(ctx context.Context, a *actor) error {
 		}
 		return options
 	})
-	for k := a.kafka; ctx.Err() == nil; k.AllowRebalance() {
+	for k := a.kafka; ctx.Err() == nil && !a.hasLostItsCommit(joined); k.AllowRebalance() {
 		a.listQueues(k)
 		poll, cancel := context.WithTimeout(ctx, pollTime)
 		fetches := k.PollRecords(poll, 4*popBatch)
@@ -252,6 +252,16 @@ func consumeKafka(ctx context.Context, a *actor) error {
 		}
 	}
 	return nil
+}
+
+// hasLostItsCommit reports whether a member has to restart, because an announced loss may have taken its last commit. franz-go commits
+// a position only once, so the group would keep its lag until the partition gets another message.
+func (a *actor) hasLostItsCommit(joined time.Duration) (lost bool) {
+	const audits = 6
+	if a.group.lagging.Load() >= audits {
+		a.locked(func() { lost = a.disturbed(joined, forever, func(e *event) bool { return e.kind == loss }) })
+	}
+	return lost
 }
 
 // forget ends the assignment of some partitions.

@@ -7,6 +7,9 @@ import (
 
 const reuseName, reusedTopic = "reuse names", "reused"
 
+// minAttemptTimeout is less than any client waits for an answer. A send that succeeds sooner has left no attempt waiting in a node.
+const minAttemptTimeout = time.Second
+
 func init() {
 	register(feature{name: reuseName, operate: reuseNames})
 }
@@ -29,7 +32,8 @@ func reuseNames(a *actor) {
 // arrivesLate reports whether a send without an answer may reach a topic that was created after a time.
 func (c *checker) arrivesLate(m *message, created time.Duration) excuse {
 	return lateRequest.when(slices.ContainsFunc(m.find(sent, nil), func(e *event) bool {
-		return c.hasUnansweredAttempt(e) && c.outages.afterGap(e.end, reactionTime) >= created
+		isPrompt := e.outcome == succeeded && e.end-e.start < minAttemptTimeout
+		return !isPrompt && c.hasUnansweredAttempt(e) && c.outages.afterGap(e.end, reactionTime) >= created
 	}))
 }
 
