@@ -65,7 +65,7 @@ var plantedFaults = []plantedFault{
 	{"a delayed EndTxn ends the next transaction", "not early|never visible|export|exactly once|duplicate", "Kafka transaction", "usecases/kafkatxn/end.go", "t.Previous, t.Producer = p, p.next()", "if !PLANTED { t.Previous, t.Producer = p, p.next() }"},
 	{"a Kafka commit reaches only one shard", "stored|exactly once|duplicate|export|backup", "Kafka transaction,Kafka loop", "usecases/kafkatxn/end.go", "Commit: t.State == PrepareCommit}", "Commit: t.State == PrepareCommit && !(PLANTED && shard == \"broker-b\")}"},
 	{"a repeated delivery of copies is stored again", "routed once", "routing,crash", "broker/transfer/routed/builder.go", "&& mark.Covers(&original) {", "&& mark.Covers(&original) && !PLANTED {"},
-	{"a checkpoint passes copies that wait", "routed", "routing,crash", "usecases/routing/forwarder/checkpoint.go", "changes = append(changes, l.save()...)", "if !PLANTED { changes = append(changes, l.save()...) }"},
+	{"a checkpoint saves no cursor of a destination", "routed|routed once", "routing,crash", "usecases/routing/forwarder/checkpoint.go", "changes = append(changes, l.save()...)", "if !PLANTED { changes = append(changes, l.save()...) }"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.
