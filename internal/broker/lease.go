@@ -31,6 +31,14 @@ func (b *Broker) Release(ctx context.Context, c *Caller, receipts ...popping.Rec
 	return b.release(ctx, receipts)
 }
 
+// Requeue is Release, but the deliveries count as attempts; see [popping.Service.Requeue].
+func (b *Broker) Requeue(ctx context.Context, c *Caller, receipts ...popping.Receipt) error {
+	if err := b.admitReceipts(c, receipts...); err != nil {
+		return err
+	}
+	return b.popping.Requeue(ctx, receipts)
+}
+
 // Renew extends the leases of messages; see [popping.Service.Renew].
 func (b *Broker) Renew(ctx context.Context, c *Caller, receipts []popping.Receipt, d time.Duration) ([]bool, error) {
 	if err := b.admitReceipts(c, receipts...); err != nil {

@@ -111,12 +111,16 @@ func (s *Session) DeadLetter(ctx context.Context, r popping.Receipt) error {
 
 // Release makes messages available for redelivery at once, without counting an attempt. It serves callers whose client has gone, so it
 // works after ctx has ended and after Close.
-func (s *Session) Release(ctx context.Context, receipts ...popping.Receipt) (err error) {
+func (s *Session) Release(ctx context.Context, receipts ...popping.Receipt) error {
+	return s.giveBack(ctx, releaseOp, receipts)
+}
+
+func (s *Session) giveBack(ctx context.Context, op leader.Op[[]popping.Receipt, none], receipts []popping.Receipt) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
 	s.settled(receipts...)
 	for shard, list := range byShard(receipts) {
-		err = cmp.Or(err, errorOf(callDetached(ctx, s, releaseOp, shard, list)))
+		err = cmp.Or(err, errorOf(callDetached(ctx, s, op, shard, list)))
 	}
 	return err
 }

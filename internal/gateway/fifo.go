@@ -14,6 +14,8 @@ func receiveOpOf(r *popping.Request) leader.Op[*popping.Request, broker.Received
 	switch {
 	case r.Subscriber != "":
 		return receiveLiteOp
+	case r.WorkQueue:
+		return receiveWorkOp
 	case r.ByMessageGroup:
 		return receiveFIFOOp
 	}

@@ -62,7 +62,7 @@ func (c *Credit) await(ctx context.Context) int64 {
 func (s *Session) Push(ctx context.Context, request popping.Request, credit *Credit, deliver func(*broker.Delivery) error) error {
 	request.Renew, request.Wait = true, pushPollTime
 	for n := credit.await(ctx); n > 0; n = credit.await(ctx) {
-		request.Max = int32(min(n, popping.MaxPop))
+		request.Max = int32(min(n, int64(request.MaxMessages())))
 		if err := s.pushOnce(ctx, &request, credit, deliver); err != nil && ctx.Err() == nil {
 			return err
 		}

@@ -35,6 +35,8 @@ func (g *Gateway) handleReceives() {
 	handle(g, receiveOp, receive)
 	handle(g, receiveFIFOOp, receive)
 	handle(g, receiveLiteOp, receive)
+	handle(g, receiveWorkOp, receive)
+	g.handleWorkQueues()
 	g.handleAcks()
 	g.handleRenewals()
 	g.handleAttempts()

@@ -1,5 +1,11 @@
 package minheap
 
+import (
+	"iter"
+	"slices"
+	"sort"
+)
+
 // Order defines the ordering of a [Heap]. Implementations are empty structs, so that the zero Heap is ready.
 type Order[T any] interface {
 	Less(a, b T) bool
@@ -50,6 +56,29 @@ func (h *Heap[T, O]) Remove(i int) T {
 func (h Heap[T, O]) Fix(i int) {
 	if !h.down(i) {
 		h.up(i)
+	}
+}
+
+// Ascending yields the elements from the least on, and leaves the heap as it is. Its cost depends only on how many it yields.
+func (h Heap[T, O]) Ascending() iter.Seq[T] {
+	return func(yield func(T) bool) {
+		var order O
+		var candidates []int // the indexes whose parents were yielded, the least element last
+		add := func(i int) {
+			if i < len(h) {
+				at := sort.Search(len(candidates), func(k int) bool { return order.Less(h[candidates[k]], h[i]) })
+				candidates = slices.Insert(candidates, at, i)
+			}
+		}
+		for add(0); len(candidates) > 0; {
+			i := candidates[len(candidates)-1]
+			if !yield(h[i]) {
+				return
+			}
+			candidates = candidates[:len(candidates)-1]
+			add(2*i + 1)
+			add(2*i + 2)
+		}
 	}
 }
 

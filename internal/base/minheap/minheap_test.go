@@ -78,3 +78,18 @@ func TestOnlyGrowingAllocates(t *testing.T) {
 		h.Push(h.Remove(50))
 	}))
 }
+
+func TestAscendingYieldsAllElementsInOrder(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for size := range 100 {
+		var h Heap[*item, byKey]
+		for range size {
+			h.Push(&item{key: random.IntN(20)})
+		}
+		before := slices.Clone(h)
+		got := slices.Collect(h.Ascending())
+		require.ElementsMatch(t, before, got)
+		require.True(t, slices.IsSortedFunc(got, func(a, b *item) int { return a.key - b.key }))
+		require.Equal(t, before, h)
+	}
+}

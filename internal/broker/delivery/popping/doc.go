@@ -26,4 +26,10 @@
 // heap contains only the lists without a leased message, so a pop never examines the other lists. The leader selects the messages from the
 // committed state (package view/pop), and has at most one uncommitted pop command for each queue. The selection is checked again when the
 // command is applied.
+//
+// # Work queues
+//
+// A pop with [Request.WorkQueue] is a FIFO pop in which each message has a key of its own, made from its offset. Such a pop leases the lowest
+// offsets that have no lease, and a returned message keeps its place. The pop reads no record to find a key, and reads no further ahead
+// than it leases. In a topic of priorities, it takes nothing of a queue while a more urgent one may have a message.
 package popping

@@ -50,12 +50,18 @@ func (p *Pass) popFIFO(q *attempt) (served bool, err error) {
 	defer clear(all)
 	q.by.mu.Lock()
 	defer q.by.mu.Unlock()
+	q.ranked = q.WorkQueue && q.byPriority()
+	if q.ranked {
+		slices.SortFunc(all, p.compareUrgency)
+	}
 	if !p.repeatFIFO(q, all) && !q.RepeatOnly {
 		for _, in := range all {
 			if q.full(p) || q.oneGroup() && got.count > 0 {
 				break
 			}
+			rest := got.Rest
 			p.popLists(q, &in)
+			q.unfinished = q.ranked && (got.More || got.Rest > rest || q.cold != nil)
 		}
 	}
 	if len(got.Parts) == 0 {
@@ -157,19 +163,28 @@ func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 		return
 	}
 	var s selection
-	if !q.noRetries {
-		p.selectReady(q, in.lists, &s)
-	}
 	c := entry.PopFIFO{From: at, Next: at}
-	if q.ByMessageGroup && (len(s.entries) == 0 || !q.oneGroup() && s.attempts == 0 && p.fits(q, &s, 0)) {
-		p.readAhead(q, in, &c)
-		p.selectRead(q, in.lists, c.Read, &s)
+	if q.WorkQueue {
+		p.selectLowest(q, in, &s, &c)
+	} else {
+		p.selectByGroup(q, in, &s, &c)
 	}
 	switch {
 	case len(s.entries)+len(c.Read) > 0:
 		p.giveFIFO(q, in, &s, &c)
 	case c.Next > at && q.Only == Take:
 		p.passOver(q.group.Name, in.topic.Config.Name, in.id, c.Next)
+	}
+}
+
+// selectByGroup selects from the ready lists and then, by c, from new messages.
+func (p *Pass) selectByGroup(q *attempt, in *fifoQueue, s *selection, c *entry.PopFIFO) {
+	if !q.noRetries {
+		p.selectReady(q, in.lists, s)
+	}
+	if q.ByMessageGroup && (len(s.entries) == 0 || !q.oneGroup() && s.attempts == 0 && p.fits(q, s, 0)) {
+		p.readAhead(q, in, c, maxReadAhead)
+		p.selectRead(q, in.lists, c.Read, s)
 	}
 }
 

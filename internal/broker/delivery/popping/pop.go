@@ -37,6 +37,9 @@ type Request struct {
 	// ByMessageGroup delivers each message group in order; a blocked message group does not block the others. A repeated Attempt gets the
 	// same messages, and with RepeatOnly no others.
 	ByMessageGroup, RepeatOnly bool
+	// WorkQueue delivers the lowest offsets that have no lease, so a returned message keeps its place and blocks no other. It excludes a
+	// filter, Order, Attempt and Subscriber.
+	WorkQueue bool `cbor:",omitempty"`
 	// Subscriber, if set, is the ID of a client that receives its lite topics below Topic. Only a blocking receive serves that.
 	Subscriber string
 	// Member is the ID of a gRPC client. Its calls may come through several connections and nodes.
@@ -84,7 +87,7 @@ type attempt struct {
 }
 
 // oneGroup reports whether the answer may have only one message group.
-func (q *attempt) oneGroup() bool { return q.Renew && !q.headsOnly }
+func (q *attempt) oneGroup() bool { return q.Renew && !q.headsOnly && !q.WorkQueue }
 
 // checkPop checks a request in the order of the protocol.
 func (p *Pass) checkPop(r *Request) (q attempt, err error) {
@@ -92,9 +95,13 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if p.tx.Config.Permission&config.PermRead == 0 {
 		return q, refusal.New(refusal.NoPermission, "the broker[%s] pop message is forbidden", p.tx.Config.Name)
 	}
-	if r.Max > MaxPop {
-		return q, refusal.New(refusal.InvalidParameter, "the broker[%s] pop message's num is greater than %d: maxMsgNums is %d", p.tx.Config.Name, MaxPop, r.Max)
+	if limit := r.MaxMessages(); r.Max > limit {
+		return q, refusal.New(refusal.InvalidParameter, "the broker[%s] pop message's num is greater than %d: maxMsgNums is %d", p.tx.Config.Name, limit, r.Max)
 	}
+	if r.WorkQueue && (r.Order || len(r.Expression)+len(r.Attempt)+len(r.Subscriber) > 0) {
+		return q, refusal.New(refusal.InvalidParameter, "a pop of a work queue has no filter, no order of queues, no attempt ID and no lite topics")
+	}
+	r.ByMessageGroup = r.ByMessageGroup || r.WorkQueue
 	if r.Invisible < 0 || r.Invisible > maxInvisible {
 		return q, refusal.New(refusal.InvalidParameter, "invisibleTime is %d ms, 0 to %d (a month) are possible", r.Invisible, int64(maxInvisible))
 	}

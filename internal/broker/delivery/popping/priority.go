@@ -1,6 +1,7 @@
 package popping
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"strconv"
 
@@ -34,6 +35,11 @@ func (p *Pass) queueByUrgency(i, n int32) int32 {
 		return n - 1 - i
 	}
 	return i
+}
+
+// compareUrgency orders the queues of a pop by message group, the most urgent first.
+func (p *Pass) compareUrgency(a, b fifoQueue) int {
+	return cmp.Or(cmp.Compare(b.kind, a.kind), cmp.Compare(p.queueByUrgency(a.id, 0), p.queueByUrgency(b.id, 0)))
 }
 
 // retriesFirst reports whether the pop looks at the retry topics before the topic itself. Those that do are evenly spread.

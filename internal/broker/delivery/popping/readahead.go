@@ -34,17 +34,20 @@ func (s *keyScan) claim(_ message.QueueOffset, props []byte) match.Verdict {
 	return match.Deliver
 }
 
-// queued pairs the entries that the scan has chosen with their message groups.
+// queued pairs the entries that the scan has chosen with their message groups. In a work queue, each has one of its own.
 func (s *keyScan) queued(chosen []queue.Entry) []entry.Queued {
 	list := make([]entry.Queued, len(chosen))
 	for i, e := range chosen {
-		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}, Key: s.keys[i]}
+		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}, Key: uint64(e.Offset) + 1}
+		if s.Claim != nil {
+			list[i].Key = s.keys[i]
+		}
 	}
 	return list
 }
 
 // nextScan says what is to be read of a queue in which the group's offset is at; nil: nothing. ErrCold: see popStart.
-func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*keyScan, error) {
+func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset, limit int) (*keyScan, error) {
 	if o, ok := p.pops.InOrder(q.Group, in.topic.Name, in.id); ok && o.Until > q.got.Time { // a classic consumer has the queue
 		q.blockedUntil(o.Until)
 		return nil, nil
@@ -63,14 +66,16 @@ func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*key
 	if capacity <= 0 { // an acknowledgement wakes the request
 		return nil, nil
 	}
-	s := &keyScan{Scan: p.scanFrom(q, from, start, min(capacity, maxReadAhead))}
-	s.Claim = s.claim
+	s := &keyScan{Scan: p.scanFrom(q, from, start, min(capacity, limit))}
+	if !q.WorkQueue {
+		s.Claim = s.claim
+	}
 	return s, nil
 }
 
-// readAhead reads the next messages of a queue into a command, as far as they are in memory.
-func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO) {
-	s, err := p.nextScan(q, in, c.From)
+// readAhead reads up to limit next messages of a queue into a command, as far as they are in memory.
+func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO, limit int) {
+	s, err := p.nextScan(q, in, c.From, limit)
 	if err != nil {
 		q.cold = err
 	}
@@ -120,7 +125,7 @@ func (p *Pass) findColdFIFO(r *Request) (work func(context.Context) error, err e
 			continue
 		}
 		c := entry.PopFIFO{Group: q.group.Name, Topic: in.topic.Config.Name, Queue: in.id, From: p.fifoOffset(&q, &in), Filter: q.filterID()}
-		s, err := p.nextScan(&q, &in, c.From)
+		s, err := p.nextScan(&q, &in, c.From, maxReadAhead)
 		end := in.topic.Queues.Queues[in.id].End()
 		if err != nil && c.From == offset.None {
 			return func(ctx context.Context) error { return p.commitFirstOffset(ctx, c.Group, c.Topic, c.Queue, end) }, nil

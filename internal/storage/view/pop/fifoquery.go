@@ -1,6 +1,7 @@
 package pop
 
 import (
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -51,6 +52,20 @@ func (f *FIFO) ReadyLen() int {
 // Ready is the first message of one of them. Number 0 is the oldest.
 func (f *FIFO) Ready(i int) *Queued { return f.ready[i].head }
 
+// ReadyInOrder yields the first messages of those message groups by ascending offset. Its cost grows only with the messages that it yields.
+func (f *FIFO) ReadyInOrder() iter.Seq[*Queued] {
+	return func(yield func(*Queued) bool) {
+		if f.ReadyLen() == 0 {
+			return
+		}
+		for g := range f.ready.Ascending() {
+			if !yield(g.head) {
+				return
+			}
+		}
+	}
+}
+
 // Next is the following message of the message group, or nil.
 func (m *Queued) Next() *Queued { return m.next }
 
@@ -93,7 +108,7 @@ func (w *Waiting) add(f *FIFO) {
 	if f == nil {
 		return
 	}
-	w.Count += len(f.messages) - f.leased
+	w.Count += f.WaitingLen()
 	for _, g := range f.groups {
 		m := g.head
 		for m != nil && m.leased {
@@ -107,6 +122,24 @@ func (w *Waiting) add(f *FIFO) {
 
 // WaitingLen is how many messages wait in all message groups.
 func (v *View) WaitingLen() int { return v.waiting }
+
+// WaitingLen is how many messages have no lease.
+func (f *FIFO) WaitingLen() int {
+	if f == nil {
+		return 0
+	}
+	return len(f.messages) - f.leased
+}
+
+// WaitingOffsets returns the offsets of those messages in ascending order.
+func (f *FIFO) WaitingOffsets() []message.QueueOffset {
+	if f == nil {
+		return nil
+	}
+	offsets := slices.DeleteFunc(slices.Collect(maps.Keys(f.messages)), func(off message.QueueOffset) bool { return f.messages[off].leased })
+	slices.Sort(offsets)
+	return offsets
+}
 
 // Waits reports whether a message waits in its message group.
 func (f *FIFO) Waits(off message.QueueOffset) bool {
