@@ -63,6 +63,16 @@ func (c *TrimQueues) ParseBody(b []byte) error {
 // FormatRetention is the data format of a topic that outlives the log without an archive, has changed its cleanup policy, or has its own times for compaction.
 const FormatRetention = 19
 
+// AttributeUnconsumed says whether retention deletes the messages that a group has not finished. KeepUnconsumed needs [FormatRouting].
+const (
+	AttributeUnconsumed = "retention.unconsumed"
+	DeleteUnconsumed    = "delete"
+	KeepUnconsumed      = "keep"
+)
+
+// KeepsUnconsumed reports whether retention spares the messages that a group of the topic has not finished.
+func (t *Topic) KeepsUnconsumed() bool { return t.Attributes[AttributeUnconsumed] == KeepUnconsumed }
+
 // RetainTopic sets whether a topic's messages survive a later [DropLog].
 type RetainTopic struct {
 	Topic string

@@ -17,10 +17,17 @@ import (
 const (
 	AttributeRetentionTime  = entry.AttributeRetentionTime
 	AttributeRetentionBytes = entry.AttributeRetentionBytes
+	AttributeUnconsumed     = entry.AttributeUnconsumed
 
 	AttributeCompactionLag = "compaction.lag"     // in place of the setting compaction-lag
 	AttributeMaxLag        = "compaction.max.lag" // after which a queue is compacted, however little it has grown
 	AttributeTombstoneTime = "tombstone.time"     // in place of DeletionTime
+)
+
+// The values of AttributeUnconsumed.
+const (
+	DeleteUnconsumed = entry.DeleteUnconsumed
+	KeepUnconsumed   = entry.KeepUnconsumed
 )
 
 // MinTime is the shortest time that a topic may keep its messages.
