@@ -16,13 +16,14 @@ const (
 	ListenerGRPC       = "grpc"
 	ListenerHTTP       = "http"
 	ListenerKafka      = "kafka"
+	ListenerAMQP       = "amqp"
 )
 
 // Listeners names all listeners, in the order of their settings.
-var Listeners = []string{ListenerNameserver, ListenerBroker, ListenerVIP, ListenerGRPC, ListenerHTTP, ListenerKafka}
+var Listeners = []string{ListenerNameserver, ListenerBroker, ListenerVIP, ListenerGRPC, ListenerHTTP, ListenerKafka, ListenerAMQP}
 
 // dedicated names the listeners that serve one protocol, whose frames cannot be told from those of the classic protocol.
-var dedicated = []string{ListenerKafka}
+var dedicated = []string{ListenerKafka, ListenerAMQP}
 
 // DeclareListener adds a dedicated listener with its setting NAME-port, which is off by default. It may only be called while the program is initialized.
 func DeclareListener(name, help string) {

@@ -75,6 +75,7 @@ var Table = slices.Concat([]Setting{
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
 	},
 	dedicatedPort(ListenerKafka, "Port of [Kafka's clients](../guides/kafka.md), usually 9092. Set it on all nodes of a cluster."),
+	dedicatedPort(ListenerAMQP, "Port of [RabbitMQ's clients](amqp.md), usually 5672."),
 	{
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
 		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +

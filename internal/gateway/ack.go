@@ -125,6 +125,9 @@ func (s *Session) giveBack(ctx context.Context, op leader.Op[[]popping.Receipt, 
 	return err
 }
 
+// StopRenewing lets the leases of messages end by themselves.
+func (s *Session) StopRenewing(receipts ...popping.Receipt) { s.settled(receipts...) }
+
 // Abandon is Release for a message that may be the reason why its client has gone: the delivery counts as an attempt.
 func (s *Session) Abandon(ctx context.Context, r popping.Receipt) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -83,6 +84,9 @@ func (c Catalog) Permits(by *broker.Caller, action admission.Action, on admissio
 
 // RequiresAuthentication reports whether require-authentication is true.
 func (c Catalog) RequiresAuthentication() bool { return c.control.RequiresAuthentication() }
+
+// Authenticates reports whether credentials are checked, though they need not be required.
+func (c Catalog) Authenticates() bool { return c.Config().Authentication != config.AuthenticationOff }
 
 // Authenticated reports whether an identity has valid credentials.
 func (c Catalog) Authenticated(id *broker.Identity) bool { return c.control.Authenticated(id) }

@@ -54,8 +54,14 @@ func (s *Session) Route(ctx context.Context, topic string) (r *Route, err error)
 			return nil, err
 		}
 	}
-	if r = s.routeOf(t); len(r.open) == 0 {
-		return nil, refusal.New(refusal.NoPermission, "topic %s takes no messages: it, or the broker, is not writable", topic)
+	return s.RouteTo(t)
+}
+
+// RouteTo returns the route for sending to a topic of the catalog.
+func (s *Session) RouteTo(t entry.Topic) (*Route, error) {
+	r := s.routeOf(t)
+	if len(r.open) == 0 {
+		return nil, refusal.New(refusal.NoPermission, "topic %s takes no messages: it, or the broker, is not writable", t.Name)
 	}
 	return r, nil
 }

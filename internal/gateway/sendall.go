@@ -31,6 +31,8 @@ type Outgoing struct {
 	Request *sending.Request
 	// OrderKey, if set, has the message fail after an earlier one with the same key, so that it cannot overtake that one.
 	OrderKey string
+	// Sender, if set, replaces the identity of the session. Only messages with the same pointer share a batch.
+	Sender *broker.Identity
 
 	// Sent may lack the positions and the unique key, unless the message is delayed or part of a transaction.
 	Sent sending.Sent
@@ -69,7 +71,14 @@ func (s *Session) SendAll(ctx context.Context, messages []*Outgoing) {
 
 func (s *Session) sendAlone(ctx context.Context, m *Outgoing) {
 	m.Request.QueueID = m.To.ID
-	m.Sent, m.Err = s.Send(ctx, m.To.Shard, m.Request)
+	m.Sent, m.Err = s.as(m.Sender).Send(ctx, m.To.Shard, m.Request)
+}
+
+func (s *Session) as(sender *broker.Identity) *Session {
+	if sender == nil {
+		return s
+	}
+	return s.gateway.Open(*sender, nil)
 }
 
 // failedKeys has the first error of each order key.
@@ -117,7 +126,7 @@ func (s *Session) countMergeable(messages []*Outgoing, failed failedKeys) int {
 	space := min(maxMergedBytes, s.router.Catalog().Config().MaxMessageBytes)
 	for i, m := range messages {
 		space -= m.Request.MemberBytes()
-		if i == maxMergedMessages || space < 0 || failed[m.OrderKey] != nil || !m.Request.CanMerge() {
+		if i == maxMergedMessages || space < 0 || failed[m.OrderKey] != nil || m.Sender != messages[0].Sender || !m.Request.CanMerge() {
 			return i
 		}
 	}
@@ -130,7 +139,7 @@ func (s *Session) sendMerged(ctx context.Context, batch []*Outgoing) bool {
 	if !ok {
 		return false
 	}
-	stored, err := s.appendOnce(ctx, batch[0].To.Shard, r)
+	stored, err := s.as(batch[0].Sender).appendOnce(ctx, batch[0].To.Shard, r)
 	if err != nil && !refusal.OutcomeUnknown(err) && ctx.Err() == nil {
 		return false
 	}

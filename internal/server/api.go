@@ -52,9 +52,9 @@ func (n *Server) openAPI() {
 	n.openPeople()
 	n.openSpool()
 	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool, MayUseSequences: n.mayUseSequences, Log: n.log})
-	n.openProtocols(gate)
 	messages := messaging.New(gate, n.manage, n.browse)
-	n.openRouting(messages)
+	n.openQueues(gate, n.openRouting(messages))
+	n.openProtocols(gate)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	n.backups = n.openBackups()
 	pages, past := n.openConsole(messages, limits)

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/amqp"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
@@ -29,6 +30,7 @@ func (n *Server) protocols() []frontend.Protocol {
 		httpserver.Protocol, // has no Open: openHTTP creates this server last, as it reports on all others
 		{Name: admission.GRPC, IdleTime: grpcapi.IdleTime, Open: n.openGRPC},
 		{Name: admission.Kafka, IdleTime: kafka.IdleTime, Open: n.openKafka},
+		{Name: admission.AMQP, IdleTime: amqp.IdleTime, Open: n.openAMQP},
 	}, registeredProtocols...)
 }
 

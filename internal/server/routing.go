@@ -15,7 +15,7 @@ import (
 )
 
 // openRouting needs the other use cases and n.access.
-func (n *Server) openRouting(messages *messaging.Service) {
+func (n *Server) openRouting(messages *messaging.Service) *graph.Replica {
 	replica, log := graph.NewReplica(n.broker, n.access.Lookup), daemon.Throttle(n.log, refusedEvery)
 	n.forwarder = forwarder.New(n.router, replica, forwarder.Options{
 		Host: n.storeHostOf, Log: log, IsOrphan: func(ctx context.Context, q barrier.Question) bool { return n.manage.MayPass(ctx, q, nil) },
@@ -28,6 +28,7 @@ func (n *Server) openRouting(messages *messaging.Service) {
 	if n.cluster != nil {
 		n.broker.AddDuty(broker.Duty{Begin: func(context.Context) error { return nil }, Run: n.forwardControl})
 	}
+	return replica
 }
 
 func (n *Server) forwardControl(ctx context.Context) error { return n.forwarder.Lead(ctx, n.broker) }

@@ -414,6 +414,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("resizes", n.manage.RunResizes)
 	g.Add("Kafka's transactions", n.kafkaTransactions.Run)
 	g.Add("bindings", n.routing.Run)
+	g.Add("queues", n.queues.Run)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty

@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
 	"github.com/metaqio/metaq/internal/usecases/topology"
@@ -22,6 +23,7 @@ type useCases struct {
 	deferred          *deferred.Service
 	forwarder         *forwarder.Service
 	routing           *routing.Service
+	queues            *queues.Service
 	importService     *imports.Service
 	kafkaTransactions *kafkatxn.Service
 	topology          *topology.Service

@@ -5,6 +5,7 @@ const (
 	Classic    = "remoting"
 	GRPC       = "grpc"
 	Kafka      = "kafka"
+	AMQP       = "amqp"
 	HTTP       = "http"       // the API and the console
 	Monitoring = "monitoring" // the pages beside the metrics, for a caller without credentials
 	Binding    = "binding"    // a binding, with the rights of its creator
@@ -58,6 +59,7 @@ var protocols = []knownProtocol{
 	{Classic, Traits{AdministersByAddress: true, ServesTools: true}},
 	{GRPC, Traits{Title: "gRPC", PopsOnly: true, SpreadsCalls: true, FollowsFIFOTopics: true, ChecksMessageTypes: true}},
 	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true, CountsPartitions: true}},
+	{AMQP, Traits{Title: "AMQP", Memberless: true}},
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
 	{Binding, Traits{ChecksMessageTypes: true}},

@@ -31,6 +31,8 @@ type Config struct {
 	Join Cluster
 	// Kafka opens the port of Kafka's clients at [Node.KafkaAddr]. It needs a node of [NewNode].
 	Kafka bool
+	// AMQP does the same for RabbitMQ's clients at [Node.AMQPAddr].
+	AMQP bool
 	// Configure changes the options before the server opens, for example its disk or clock. It may be nil.
 	Configure func(*server.Options)
 }
@@ -41,8 +43,7 @@ type Node struct {
 	addr string
 	port *os.File // keeps the address reserved between processes; nil if the caller does that
 
-	kafkaAddr string
-	kafkaPort *os.File // like port; nil until it is needed
+	dedicated map[string]reservedPort // by protocol, from their first use on
 
 	links    links
 	isolated atomic.Bool
@@ -50,7 +51,12 @@ type Node struct {
 	running  sync.WaitGroup          // all processes, also killed ones that are still closing
 }
 
-// NewNode reserves a free port on loopback, which serves all protocols but Kafka's. The node is closed when the test ends.
+type reservedPort struct {
+	addr string
+	port *os.File
+}
+
+// NewNode reserves a free port on loopback, which serves all protocols but Kafka's and AMQP. The node is closed when the test ends.
 func NewNode(t TB) *Node {
 	t.Helper()
 	address, port := reserve(t)
@@ -83,7 +89,10 @@ func NewNodeAt(t TB, address string) *Node {
 func (n *Node) Addr() string { return n.addr }
 
 // KafkaAddr returns where each process with [Config.Kafka] serves Kafka's clients. It is empty before the first such start.
-func (n *Node) KafkaAddr() string { return n.kafkaAddr }
+func (n *Node) KafkaAddr() string { return n.dedicated["kafka"].addr }
+
+// AMQPAddr is [Node.KafkaAddr] for [Config.AMQP].
+func (n *Node) AMQPAddr() string { return n.dedicated["amqp"].addr }
 
 // Start starts a process, which stops in order when ctx ends. An error of the process fails the test. Start does not wait, because the nodes of a new
 // cluster open only together: see [Node.WaitOpen]. REQUIRES: the last process was stopped or killed.
@@ -116,32 +125,44 @@ func (n *Node) options(c Config) (o server.Options, err error) {
 	if join := c.Join.addresses(); len(join) > 1 {
 		values["join"] = strings.Join(join, ",")
 	}
-	if c.Kafka {
-		if n.kafkaPort == nil {
-			n.kafkaAddr, n.kafkaPort = reserve(n.t)
+	for protocol, on := range map[string]bool{"kafka": c.Kafka, "amqp": c.AMQP} {
+		if on {
+			_, values[protocol+"-port"], _ = net.SplitHostPort(n.reserveFor(protocol))
+			o.Listen = n.listen // Options.Listener would be the only port
 		}
-		_, values["kafka-port"], _ = net.SplitHostPort(n.kafkaAddr)
-		o.Listen = n.listen // Options.Listener would be the only port
 	}
-	if n.port == nil || c.Kafka {
+	if n.port == nil || o.Listen != nil {
 		values["bind"], values["broker-port"], _ = net.SplitHostPort(n.addr)
 		for _, other := range []string{"nameserver", "vip", "grpc", "http"} {
 			values[other+"-port"] = "-1"
 		}
 	}
-	if o.Settings, err = server.Settings(values); err == nil && n.port != nil && !c.Kafka {
+	if o.Settings, err = server.Settings(values); err == nil && n.port != nil && o.Listen == nil {
 		o.Listener, err = net.FileListener(n.port)
 	}
 	return o, err
 }
 
+func (n *Node) reserveFor(protocol string) (address string) {
+	if _, ok := n.dedicated[protocol]; !ok {
+		if n.dedicated == nil {
+			n.dedicated = map[string]reservedPort{}
+		}
+		addr, port := reserve(n.t)
+		n.dedicated[protocol] = reservedPort{addr, port}
+	}
+	return n.dedicated[protocol].addr
+}
+
 // listen hands out the reserved ports.
 func (n *Node) listen(network, address string) (net.Listener, error) {
-	switch address {
-	case n.addr:
+	if address == n.addr {
 		return net.FileListener(n.port)
-	case n.kafkaAddr:
-		return net.FileListener(n.kafkaPort)
+	}
+	for _, reserved := range n.dedicated {
+		if reserved.addr == address {
+			return net.FileListener(reserved.port)
+		}
 	}
 	return net.Listen(network, address)
 }
@@ -187,7 +208,7 @@ func (n *Node) Kill(crash func()) {
 func (n *Node) Close() {
 	n.Stop()
 	n.running.Wait()
-	for _, port := range []*os.File{n.port, n.kafkaPort} {
+	for _, port := range []*os.File{n.port, n.dedicated["kafka"].port, n.dedicated["amqp"].port} {
 		if port != nil {
 			_ = port.Close() // it may be closed already
 		}

@@ -98,7 +98,7 @@ func (s *Service) Bind(ctx context.Context, c *broker.Caller, r BindRequest) (Bi
 	if err != nil {
 		return Binding{}, err
 	}
-	row := graph.Row{Definition: r.Definition, Creator: s.creatorOf(c), Since: since, Paused: r.Paused}
+	row := graph.Row{Definition: r.Definition, Creator: s.CreatorOf(c), Since: since, Paused: r.Paused}
 	err = s.change(ctx, c, func() (edit, error) {
 		if old := s.graph().Binding(r.Name); old != nil {
 			row = old.Row
@@ -156,14 +156,19 @@ func (s *Service) parseSince(r *BindRequest) (ms int64, _ error) {
 	return max(at.At, 1), nil
 }
 
-func (s *Service) creatorOf(c *broker.Caller) graph.Creator {
+// CreatorOf returns the caller as the creator of a binding.
+func (s *Service) CreatorOf(c *broker.Caller) graph.Creator {
 	u, _ := s.opts.Users(c.User)
 	return graph.Creator{User: u.Name, Since: u.Created, Address: c.Addr.Addr(), ByKey: c.Key != ""}
 }
 
 // checkRights refuses a binding that could not act, and one that would do what the caller's own token may not.
 func (s *Service) checkRights(c *broker.Caller, row *graph.Row) error {
-	return cmp.Or(s.manage.Admit(c, admission.Consume, row.From.Resource()), s.manage.Admit(c, admission.Send, row.To.Resource()), s.opts.Graph.CheckRights(row))
+	return cmp.Or(s.admitEnds(c, row), s.opts.Graph.CheckRights(row))
+}
+
+func (s *Service) admitEnds(c *broker.Caller, row *graph.Row) error {
+	return cmp.Or(s.manage.Admit(c, admission.Consume, row.From.Resource()), s.manage.Admit(c, admission.Send, row.To.Resource()))
 }
 
 // needsConsent reports whether the destination belongs to another person than the creator.
@@ -187,8 +192,11 @@ func (s *Service) activate(row *graph.Row) error {
 		return err
 	}
 	to, _, err := s.resolve(row.To)
+	if err == nil && !row.Declared { // clients may declare patterns and headers that match nothing
+		err = row.Check(kind)
+	}
 	if err == nil {
-		err = cmp.Or(s.checkTopics(row, &from, &to), row.Check(kind), CheckCycle(s.graph(), row.From, row.To), s.checkLimits(row, kind))
+		err = cmp.Or(s.checkTopics(row, &from, &to), CheckCycle(s.graph(), row.From, row.To), s.checkLimits(row, kind))
 	}
 	row.ID, row.Created = int64(s.control.Shard().Applied()), s.control.Records.Now().UnixMilli()
 	row.FromID, row.ToID, row.Queues = from.ID, to.ID, map[string]int32{}

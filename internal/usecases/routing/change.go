@@ -45,7 +45,7 @@ func (s *Service) mayManage(c *broker.Caller, row *graph.Row) bool {
 }
 
 func (s *Service) isCreator(c *broker.Caller, row *graph.Row) bool {
-	own := s.creatorOf(c)
+	own := s.CreatorOf(c)
 	return own.User != "" && own.User == row.Creator.User && own.Since.Equal(row.Creator.Since)
 }
 
@@ -92,7 +92,7 @@ func settingsOf(row *graph.Row) any {
 
 // redefine makes the caller the creator of a binding, whose filter may be new. REQUIRES: changing.
 func (s *Service) redefine(c *broker.Caller, row, old *graph.Row) error {
-	row.Creator = s.creatorOf(c)
+	row.Creator = s.CreatorOf(c)
 	_, kind, err := s.resolve(row.From)
 	if err := cmp.Or(err, s.manage.Admit(c, admission.Bind, row.From.Resource()), row.Check(kind), s.checkRights(c, row)); err != nil {
 		return err

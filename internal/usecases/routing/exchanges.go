@@ -18,7 +18,7 @@ import (
 // The limits of exchanges.
 const (
 	MaxExchanges         = 10_000
-	maxExchangeNameBytes = 127
+	MaxExchangeNameBytes = 127
 )
 
 // Exchange describes an exchange.
@@ -70,7 +70,10 @@ func CheckExchange(e *graph.Exchange) error {
 	if e.Alternate == e.Name && e.Name != "" {
 		return invalid("exchange %s cannot be its own alternate", quoted(e.Name))
 	}
-	return checkName("an exchange", e.Name, maxExchangeNameBytes)
+	if e.Declaration.Declared { // its name may have escapes
+		return checkName("an exchange", strings.ReplaceAll(e.Name, "%", "x"), MaxExchangeNameBytes)
+	}
+	return checkName("an exchange", e.Name, MaxExchangeNameBytes)
 }
 
 // CreateExchange makes an exchange, unless an equal one exists.
@@ -80,26 +83,37 @@ func (s *Service) CreateExchange(ctx context.Context, c *broker.Caller, e graph.
 	}
 	err := s.change(ctx, c, func() (edit, error) {
 		switch old := s.graph().Exchange(e.Name); {
-		case old != nil && *old == e:
+		case old != nil && old.Type == e.Type && old.Alternate == e.Alternate:
 			return edit{}, nil
 		case old != nil:
 			return edit{}, refusal.New(refusal.Conflict, "exchange %s exists already, with the type %s and the alternate %q", e.Name, old.Type, old.Alternate)
 		}
-		err := cmp.Or(atLimit(s.graph().SizeWith(&graph.Definition{}).Exchanges, MaxExchanges, "exchanges"), s.checkAlternate(c, &e))
-		return edit{[]records.Change{graph.Exchanges.Put(e.Name, e)}, audit.Change{Action: "create", Kind: kindExchange, Name: e.Name, After: e}}, err
+		return putExchange(&e), cmp.Or(s.checkExchangeLimit(), s.checkAlternate(c, &e))
 	})
 	return s.describeExchange(&e), err
 }
 
-// checkAlternate treats an alternate like a binding, whose rights are checked only now.
+func putExchange(e *graph.Exchange) edit {
+	return edit{[]records.Change{graph.Exchanges.Put(e.Name, *e)}, audit.Change{Action: "create", Kind: kindExchange, Name: e.Name, After: *e}}
+}
+
+func (s *Service) checkExchangeLimit() error {
+	return atLimit(s.graph().SizeWith(&graph.Definition{}).Exchanges, MaxExchanges, "exchanges")
+}
+
 func (s *Service) checkAlternate(c *broker.Caller, e *graph.Exchange) error {
+	if e.Alternate != "" && s.graph().Exchange(e.Alternate) == nil {
+		return noExchange(e.Alternate)
+	}
+	return s.checkAlternateEdge(c, e)
+}
+
+// checkAlternateEdge treats an alternate like a binding, whose rights are checked only now.
+func (s *Service) checkAlternateEdge(c *broker.Caller, e *graph.Exchange) error {
 	if e.Alternate == "" {
 		return nil
 	}
 	from, to := graph.ExchangeNode(e.Name), graph.ExchangeNode(e.Alternate)
-	if s.graph().Exchange(e.Alternate) == nil {
-		return noExchange(e.Alternate)
-	}
 	return cmp.Or(s.manage.Admit(c, admission.Consume, from.Resource()), s.manage.Admit(c, admission.Send, to.Resource()), CheckCycle(s.graph(), from, to))
 }
 
@@ -114,7 +128,7 @@ func (s *Service) UpdateExchange(ctx context.Context, c *broker.Caller, name str
 		if old == nil {
 			return edit{}, noExchange(name)
 		}
-		if e = (graph.Exchange{Name: name, Type: old.Type, Alternate: change.Alternate}); e == *old {
+		if e = (graph.Exchange{Name: name, Type: old.Type, Alternate: change.Alternate, Declaration: old.Declaration}); e == *old {
 			return edit{}, nil
 		}
 		err := cmp.Or(CheckExchange(&e), s.checkAlternate(c, &e))

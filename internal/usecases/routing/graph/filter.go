@@ -79,13 +79,9 @@ func (f *Filter) Check(source Type) error {
 			return invalid("the filter has the field %s, but the bindings of %s have %s", field, describeSource(source), describeFields(known))
 		}
 	}
-	switch {
-	case len(f.Key)+len(f.Pattern) > MaxKeyBytes:
-		return invalid("the key or pattern has %d bytes, the limit is %d", len(f.Key)+len(f.Pattern), MaxKeyBytes)
-	case len(f.Headers) > MaxHeaders:
-		return invalid("the filter has %d headers, the limit is %d", len(f.Headers), MaxHeaders)
-	case len(f.String()) > MaxExpressionBytes:
-		return invalid("the filter has %d bytes, the limit is %d", len(f.String()), MaxExpressionBytes)
+	switch err := f.CheckSize(); {
+	case err != nil:
+		return err
 	case f.Any && len(f.Headers) == 0:
 		return invalid("any needs headers")
 	case source == Topic && f.Pattern == "":
@@ -103,6 +99,19 @@ func (f *Filter) Check(source Type) error {
 	}
 	_, err := compile(f)
 	return err
+}
+
+// CheckSize refuses a filter that exceeds a limit.
+func (f *Filter) CheckSize() error {
+	switch {
+	case len(f.Key)+len(f.Pattern) > MaxKeyBytes:
+		return invalid("the key or pattern has %d bytes, the limit is %d", len(f.Key)+len(f.Pattern), MaxKeyBytes)
+	case len(f.Headers) > MaxHeaders:
+		return invalid("the filter has %d headers, the limit is %d", len(f.Headers), MaxHeaders)
+	case len(f.String()) > MaxExpressionBytes:
+		return invalid("the filter has %d bytes, the limit is %d", len(f.String()), MaxExpressionBytes)
+	}
+	return nil
 }
 
 func describeSource(t Type) string {

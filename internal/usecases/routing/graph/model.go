@@ -48,6 +48,17 @@ type Exchange struct {
 	Name      string `json:"name"`
 	Type      Type   `json:"type" enum:"direct,fanout,topic,headers"`
 	Alternate string `json:"alternate,omitempty" doc:"The exchange that gets the messages which match no binding."`
+
+	Declaration Declaration `json:"declaration,omitzero" required:"false"`
+}
+
+// Declaration is what a client has said about an exchange that it has declared.
+type Declaration struct {
+	Declared   bool   `json:"declared,omitempty"`
+	By         string `json:"by,omitempty" doc:"The user, who may delete the exchange."`
+	Transient  bool   `json:"transient,omitempty" doc:"It was not declared as durable. It is kept all the same."`
+	AutoDelete bool   `json:"auto_delete,omitempty" doc:"It is deleted when a client removes its last binding."`
+	Internal   bool   `json:"internal,omitempty" doc:"AMQP clients cannot publish to it."`
 }
 
 // Filter selects the messages of a binding. All its conditions have to hold.
@@ -89,6 +100,8 @@ type Row struct {
 	Queues map[string]int32 `json:"queues,omitempty"`
 
 	Paused bool `json:"paused,omitempty"`
+	// Declared says that a client has made the binding, and may remove it.
+	Declared bool `json:"declared,omitempty"`
 	// AwaitsConsent says that the binding has no effect until the owner of its destination agrees.
 	AwaitsConsent bool `json:"awaits_consent,omitempty"`
 }

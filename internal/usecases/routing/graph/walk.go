@@ -138,6 +138,9 @@ func (w *Walk) exchange(n *node, by *Path) {
 	case Direct:
 		followAll(n.out[string(w.message.Tag)])
 	case Topic:
+		if len(w.message.Tag) == 0 {
+			followAll(n.out[""])
+		}
 		var few [8]*trie // the next exchange uses the matcher again
 		for _, end := range append(few[:0], w.patterns.match(&n.patterns, w.message.Tag)...) {
 			followAll(n.out[end.pattern])

@@ -1,0 +1,173 @@
+package amqp
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+	"github.com/metaqio/metaq/internal/usecases/queues"
+)
+
+// maxMillis is the longest time to live, as in RabbitMQ: ten years.
+const maxMillis = 315_360_000_000
+
+// comparedArguments have to be equivalent in each declaration of a queue.
+var comparedArguments = []string{
+	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length", "x-max-priority", "x-overflow",
+	"x-delivery-limit", "x-queue-type",
+}
+
+// arguments reads the arguments of a queue, and keeps the first error.
+type arguments struct {
+	wire.Table
+	err error
+}
+
+func (a *arguments) fail(name, why string) {
+	if a.err == nil {
+		a.err = refuse(wire.PreconditionFailed, "invalid arg '%s': it is %v, and %s", name, a.Get(name), why)
+	}
+}
+
+func (a *arguments) unsupported(name string) {
+	if a.err == nil {
+		a.err = refuse(wire.PreconditionFailed, "the argument '%s' with the value %v is not supported", name, a.Get(name))
+	}
+}
+
+func (a *arguments) number(name string, least, most int64) *int64 {
+	if !a.Has(name) {
+		return nil
+	}
+	n, ok := a.Get(name).Int64()
+	if !ok || n < least || n > most {
+		a.fail(name, "must be an integer from "+strconv.FormatInt(least, 10)+" to "+strconv.FormatInt(most, 10))
+		return nil
+	}
+	return &n
+}
+
+func (a *arguments) name(name string) *string {
+	if !a.Has(name) {
+		return nil
+	}
+	s, ok := a.Get(name).Text()
+	if !ok || len(s) > wire.MaxShortString {
+		a.fail(name, "must be a string of at most 255 bytes")
+		return nil
+	}
+	return &s
+}
+
+// choice returns the value of an argument, whose default is the first of the values.
+func (a *arguments) choice(name string, values ...string) string {
+	s := a.name(name)
+	if s == nil {
+		return values[0]
+	}
+	if !slices.Contains(values, *s) {
+		a.fail(name, "must be one of "+strings.Join(values, ", "))
+	}
+	return *s
+}
+
+// quorumDeliveryLimit is the default of x-delivery-limit for a quorum queue.
+const quorumDeliveryLimit = 20
+
+// settingsOf reads the arguments of a queue. Like RabbitMQ, it ignores those that it does not know.
+func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
+	a := arguments{Table: m.Arguments}
+	s.MessageTTL, s.Expires = a.number("x-message-ttl", 0, maxMillis), a.number("x-expires", 1, maxMillis)
+	s.MaxLength = a.number("x-max-length", 0, math.MaxInt64)
+	s.RejectPublish = a.choice("x-overflow", "drop-head", "reject-publish") == "reject-publish"
+	if levels := a.number("x-max-priority", 0, math.MaxUint8); levels != nil {
+		s.MaxPriority = uint8(*levels)
+	}
+	exchange, key := a.name("x-dead-letter-exchange"), a.name("x-dead-letter-routing-key")
+	if exchange != nil {
+		s.DeadLetters = &queues.DeadLetter{Exchange: *exchange, RoutingKey: key}
+	} else if key != nil {
+		a.fail("x-dead-letter-routing-key", "needs x-dead-letter-exchange")
+	}
+	isQuorum := a.choice("x-queue-type", "classic", "quorum") == "quorum"
+	if s.DeliveryLimit = a.number("x-delivery-limit", math.MinInt64, math.MaxInt32); s.DeliveryLimit == nil && isQuorum {
+		s.DeliveryLimit = new(int64(quorumDeliveryLimit))
+	} else if s.DeliveryLimit != nil && *s.DeliveryLimit < 0 {
+		s.DeliveryLimit = nil
+	}
+	if single, _ := a.Get("x-single-active-consumer").Bool(); single {
+		a.unsupported("x-single-active-consumer")
+	}
+	if a.Has("x-max-length-bytes") {
+		a.unsupported("x-max-length-bytes")
+	}
+	return s, a.err
+}
+
+func comparedValue(t wire.Table, name string) wire.Value {
+	if name == "x-queue-type" && !t.Has(name) {
+		return wire.StringValue("classic")
+	}
+	return t.Get(name)
+}
+
+// checkEquivalent refuses a declaration that differs from the queue.
+func checkEquivalent(q *queues.Queue, m *wire.QueueDeclare) error {
+	differs := func(name string, received, current any) error {
+		return inequivalent(name, "queue", q.Name, q.Host, received, current)
+	}
+	switch {
+	case m.Exclusive != q.Exclusive:
+		return q.Locked()
+	case m.Durable != q.Durable && !q.Exclusive:
+		return differs("durable", m.Durable, q.Durable)
+	case m.AutoDelete != q.AutoDelete:
+		return differs("auto_delete", m.AutoDelete, q.AutoDelete)
+	}
+	declared, _ := wire.ParseTable(q.Arguments) // it was valid
+	for _, name := range comparedArguments {
+		if received, current := comparedValue(m.Arguments, name), comparedValue(declared, name); !wire.Equivalent(current, received) {
+			return differs(name, received, current)
+		}
+	}
+	return nil
+}
+
+func inequivalent(argument, kind, name, host string, received, current any) error {
+	return refuse(wire.PreconditionFailed, "inequivalent arg '%s' for %s '%s' in vhost '%s': received '%v' but current is '%v'", argument, kind, name, host, received, current)
+}
+
+// bindingOf returns a binding without its ends.
+func bindingOf(key string, args wire.Table) *queues.Binding {
+	var fields []wire.Field
+	for name, value := range args.All() {
+		fields = append(fields, wire.Field{Name: string(name), Value: value})
+	}
+	slices.SortStableFunc(fields, func(a, b wire.Field) int { return strings.Compare(a.Name, b.Name) })
+	return &queues.Binding{RoutingKey: key, Arguments: table(fields...).Bytes()}
+}
+
+// matchHeaders gives the binding of a headers exchange its conditions.
+func matchHeaders(b *queues.Binding, args wire.Table) error {
+	a := arguments{Table: args}
+	mode, withX := strings.CutSuffix(a.choice("x-match", "all", "any", "all-with-x", "any-with-x"), "-with-x")
+	b.Any = mode == "any"
+	for name, value := range args.All() {
+		if string(name) == "x-match" || !withX && bytes.HasPrefix(name, []byte("x-")) {
+			continue
+		}
+		wanted, ok := appendHeaderText(nil, value)
+		if !isHeaderProperty(name) || !ok && value.Kind() != wire.KindVoid {
+			return refuse(wire.PreconditionFailed, "a headers exchange cannot match the header '%s' with the value %v: it matches numbers, booleans and "+
+				"short texts, under names that the server does not use itself", name, value)
+		}
+		if b.Headers == nil {
+			b.Headers = map[string]string{}
+		}
+		b.Headers[string(name)] = string(wanted)
+	}
+	return a.err
+}

@@ -1,0 +1,190 @@
+package amqp
+
+import (
+	"bytes"
+	"encoding/base64"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+	"github.com/metaqio/metaq/internal/usecases/queues"
+	"github.com/metaqio/metaq/message"
+)
+
+// propertyEncoded has the properties of a message as its publisher has encoded them, in Base64. Part of the on-disk format.
+const propertyEncoded = queues.OwnPrefix + "AMQP"
+
+// maxHeaderText bounds the headers that are stored a second time as ordinary properties. Larger ones are mostly stack traces.
+const maxHeaderText = 1 << 10
+
+const persistent = 2 // a delivery mode
+
+// isPlain reports whether every client can read bytes as the name or value of a property.
+func isPlain(b []byte) bool {
+	return len(b) > 0 && len(b) <= maxHeaderText && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' }) && utf8.Valid(b)
+}
+
+func isHeaderProperty(name []byte) bool { return isPlain(name) && queues.IsUserProperty(name) }
+
+// appendHeaderText appends a header as the value of a property. ok is false if it has no such form.
+func appendHeaderText(dst []byte, v wire.Value) (_ []byte, ok bool) {
+	if b, ok := v.Bytes(); ok && isPlain(b) {
+		return append(dst, b...), true
+	}
+	if n, ok := v.Int64(); ok {
+		return strconv.AppendInt(dst, n, 10), true
+	}
+	if f, ok := v.Float64(); ok {
+		return strconv.AppendFloat(dst, f, 'g', -1, 64), true
+	}
+	if b, ok := v.Bool(); ok {
+		return strconv.AppendBool(dst, b), true
+	}
+	return dst, false
+}
+
+// storedProperties returns the ordinary properties of a message: the encoded ones, the simple headers, and the message ID as a key.
+func storedProperties(p wire.Properties) []byte {
+	const namesBytes = 32
+	b := make([]byte, 0, namesBytes+3*len(p.Bytes()))
+	b = append(base64.StdEncoding.AppendEncode(append(b, propertyEncoded+"\x01"...), p.Bytes()), 2)
+	if id, _ := p.Get(wire.MessageID).Bytes(); isPlain(id) && !bytes.ContainsRune(id, ' ') {
+		b = message.AppendPropertyAt(b, 0, message.PropertyKeys, id)
+	}
+	for name, value := range p.Headers().All() {
+		if with, ok := appendHeaderText(append(append(b, name...), 1), value); ok && isHeaderProperty(name) {
+			b = append(with, 2)
+		}
+	}
+	return b
+}
+
+// messageOf translates what a client has published.
+func messageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Message, error) {
+	out := &queues.Message{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Priority: p.Priority(), Body: body}
+	if p.Has(wire.Expiration) {
+		ms, err := strconv.ParseInt(p.Text(wire.Expiration), 10, 64)
+		if err != nil || ms < 0 || ms > maxMillis {
+			return nil, refuse(wire.PreconditionFailed, "invalid expiration '%s': it is a number of milliseconds from 0 to %d", p.Text(wire.Expiration), int64(maxMillis))
+		}
+		out.Expiration = &ms
+	}
+	for _, name := range []string{"CC", "BCC"} {
+		keys, ok := p.Headers().Get(name).Array()
+		if !ok && p.Headers().Has(name) {
+			return nil, refuse(wire.PreconditionFailed, "invalid message: the header %s is no array", name)
+		}
+		for key := range keys.All() {
+			if key, ok := key.Text(); ok && len(key) <= wire.MaxShortString {
+				out.FurtherKeys = append(out.FurtherKeys, key)
+			}
+		}
+	}
+	if p.Headers().Has("BCC") {
+		p = with(p, wire.Headers, wire.TableValue(p.Headers().Without("BCC")))
+	}
+	out.Properties = storedProperties(p)
+	return out, nil
+}
+
+// with sets a property, unless the value does not fit it.
+func with(p wire.Properties, which wire.Property, v wire.Value) wire.Properties {
+	if changed, err := p.With(which, v); err == nil {
+		return changed
+	}
+	return p
+}
+
+func withHeader(p wire.Properties, f wire.Field) wire.Properties {
+	if changed, err := p.WithHeader(f.Name, f.Value); err == nil {
+		return changed
+	}
+	return p
+}
+
+// content is a message as a consumer gets it.
+type content struct {
+	exchange, routingKey string
+	properties           wire.Properties
+	body                 []byte
+}
+
+func short(s string) string { return s[:min(len(s), wire.MaxShortString)] }
+
+func contentOf(d *queues.Delivery) content {
+	c := content{exchange: short(d.Exchange), routingKey: short(d.RoutingKey), properties: propertiesOf(&d.Message), body: d.Body}
+	if d.SysFlag&message.FlagCompressed != 0 {
+		if plain, err := compress.Unpack(d.Body, d.SysFlag); err == nil {
+			c.body = plain
+		} else {
+			c.properties = withHeader(c.properties, text(queues.OwnPrefix+"STILL_COMPRESSED", err.Error()))
+		}
+	}
+	if len(d.Deaths) > 0 {
+		c.properties = withDeaths(c.properties, d.Deaths)
+	}
+	if d.Attempts > 0 && d.Queue.Settings.DeliveryLimit != nil {
+		c.properties = withHeader(c.properties, wire.Field{Name: "x-delivery-count", Value: wire.Int64Value(int64(d.Attempts))})
+	}
+	return c
+}
+
+// propertiesOf returns the properties that the publisher has encoded, or makes some for a message of another protocol.
+func propertiesOf(m *queues.Message) (p wire.Properties) {
+	if encoded, ok := message.Property(m.Properties, propertyEncoded); ok {
+		raw, undecodable := base64.StdEncoding.AppendDecode(nil, encoded)
+		if p, err := wire.ParseProperties(raw); err == nil && undecodable == nil {
+			return p
+		}
+	}
+	var headers []wire.Field
+	for name, value := range message.Properties(m.Properties) {
+		switch {
+		case string(name) == message.PropertyUniqueKey:
+			p = with(p, wire.MessageID, wire.StringValue(string(value)))
+		case len(name) <= wire.MaxShortString && (queues.IsUserProperty(name) || string(name) == message.PropertyKeys):
+			headers = append(headers, text(string(name), string(value)))
+		}
+	}
+	if len(headers) > 0 {
+		p = with(p, wire.Headers, wire.TableValue(table(headers...)))
+	}
+	if m.Priority > 0 {
+		p = with(p, wire.Priority, wire.Uint8Value(m.Priority))
+	}
+	return with(p, wire.DeliveryMode, wire.Uint8Value(persistent))
+}
+
+// withDeaths adds the headers by which RabbitMQ tells the history of a dead letter.
+func withDeaths(p wire.Properties, deaths []queues.Death) wire.Properties {
+	describe := func(prefix string, d *queues.Death) {
+		for _, f := range []wire.Field{text(prefix+"exchange", d.Exchange), text(prefix+"queue", d.Queue), text(prefix+"reason", string(d.Reason))} {
+			p = withHeader(p, f)
+		}
+	}
+	var entries []wire.Value
+	for i := range deaths {
+		d := &deaths[i]
+		fields := []wire.Field{
+			{Name: "count", Value: wire.Int64Value(d.Count)}, text("reason", string(d.Reason)), text("queue", d.Queue),
+			{Name: "time", Value: wire.TimestampValue(uint64(max(d.Time, 0) / 1000))}, text("exchange", d.Exchange),
+			{Name: "routing-keys", Value: array(wire.StringValue(d.RoutingKey))},
+		}
+		if d.Expiration != nil {
+			fields = append(fields, text("original-expiration", strconv.FormatInt(*d.Expiration, 10)))
+		}
+		if entries = append(entries, wire.TableValue(table(fields...))); d.First {
+			describe("x-first-death-", d)
+		}
+	}
+	describe("x-last-death-", &deaths[0])
+	return withHeader(p.Without(wire.Expiration), wire.Field{Name: "x-death", Value: array(entries...)})
+}
+
+// array encodes values that are known to be valid.
+func array(values ...wire.Value) wire.Value {
+	a, _ := wire.NewArray(values...)
+	return wire.ArrayValue(a)
+}

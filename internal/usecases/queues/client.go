@@ -1,0 +1,181 @@
+package queues
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/leader"
+)
+
+// Client is one connection in a virtual host. Its errors are refusals with these reasons, besides those of the gateway:
+//
+//   - NotFound: the queue or exchange does not exist.
+//   - IllegalOperation: the queue belongs to another connection.
+//   - Conflict: a condition of the request does not hold.
+//
+// It is safe for concurrent use.
+type Client struct {
+	s          *Service
+	caller     *broker.Caller
+	host       string
+	connection string
+
+	mu       sync.Mutex       // guards the following
+	consumer *gateway.Session // renews the leases; nil until the client receives
+	claims   map[string]bool  // the topics of its exclusive queues
+}
+
+// Connect begins a client, which has to be closed.
+func (s *Service) Connect(id broker.Identity, host string) *Client {
+	return &Client{s: s, caller: &broker.Caller{Identity: id}, host: host, connection: rand.Text(), claims: map[string]bool{}}
+}
+
+// Close deletes the client's exclusive queues, and stops renewing its leases. No other method may run meanwhile or afterwards.
+func (c *Client) Close(ctx context.Context) {
+	for topic := range c.claims {
+		c.unclaim(ctx, topic)
+	}
+	if c.consumer != nil {
+		c.consumer.Close()
+	}
+}
+
+// Host returns the client's virtual host.
+func (c *Client) Host() string { return c.host }
+
+// silentPeer ignores the broker's notices. A reset of the group shows in the next receive.
+type silentPeer struct{}
+
+func (silentPeer) OffsetsReset(*clients.ClientReset) {}
+
+func (c *Client) session() *gateway.Session {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.consumer == nil {
+		c.consumer = c.s.opts.Gateway.Open(c.caller.Identity, silentPeer{})
+	}
+	return c.consumer
+}
+
+// Queue finds a queue that the client may use.
+func (c *Client) Queue(name string) (*Queue, error) {
+	topic := TopicOf(c.host, name)
+	if r := admission.Topic.Named(topic); !c.s.opts.Manage.Permits(c.caller, admission.Send, r) && !c.s.opts.Manage.Permits(c.caller, admission.Create, r) {
+		if err := c.s.opts.Manage.Admit(c.caller, admission.Consume, r); err != nil {
+			return nil, err
+		}
+	}
+	q := c.s.queue(topic)
+	if q == nil {
+		return nil, noQueue(c.host, name)
+	}
+	return q, q.checkOwner(c.connection)
+}
+
+// DeclareQueue creates a queue unless one has its name, and returns the queue of that name. The caller compares the definitions.
+func (c *Client) DeclareQueue(ctx context.Context, d Definition) (*Queue, error) {
+	q, err := c.Queue(d.Name)
+	isAbandoned := q != nil && err != nil // the leader knows whether its owner is still there
+	if err == nil || !isAbandoned && !refusal.Is(err, refusal.NotFound) {
+		return q, err
+	}
+	topic := TopicOf(c.host, d.Name)
+	if d.Exclusive {
+		if err := c.claim(ctx, topic); err != nil {
+			return nil, err
+		}
+	}
+	if err = callChange(ctx, c.s, c.caller.Identity, declareOp, declareRequest{c.host, c.connection, d}); err == nil {
+		q, err = c.Queue(d.Name)
+	}
+	if err != nil || !q.Exclusive {
+		c.unclaim(ctx, topic)
+	}
+	return q, err
+}
+
+func (c *Client) claim(ctx context.Context, topic string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.claims[topic] {
+		return nil
+	}
+	err := c.s.acquire(ctx, useKey{Topic: topic, Connection: c.connection}, false)
+	if err == nil {
+		c.claims[topic] = true
+	}
+	return err
+}
+
+// unclaim gives up a claim, whereupon the leader deletes its queue.
+func (c *Client) unclaim(ctx context.Context, topic string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.claims[topic] {
+		delete(c.claims, topic)
+		c.s.release(ctx, useKey{Topic: topic, Connection: c.connection})
+	}
+}
+
+// Ready counts the messages of a queue that wait for a consumer. Expired and surplus messages leave the queue first.
+func (c *Client) Ready(ctx context.Context, q *Queue) (int64, error) {
+	if err := c.s.trim(ctx, q); err != nil && !refusal.Is(err, refusal.NoPermission, refusal.Unsupported) { // the topic may be closed to readers
+		return 0, err
+	}
+	return c.s.ready(ctx, q)
+}
+
+func (s *Service) ready(ctx context.Context, q *Queue) (n int64, _ error) {
+	for _, shard := range s.shardsOf(q) {
+		depth, err := s.session.Depth(ctx, shard, q.Topic, q.Topic)
+		if err != nil {
+			return 0, err
+		}
+		n += depth.Ready
+	}
+	return n, nil
+}
+
+// Consumers counts the consumers of a queue on all nodes. With touch, the time until the queue expires begins anew.
+func (c *Client) Consumers(ctx context.Context, q *Queue, touch bool) (int, error) {
+	return consumersOp.Call(ctx, c.s.opts.Router, leader.Target{Shard: c.s.opts.Router.Control(), Identity: c.caller.Identity}, statusRequest{q.Topic, touch})
+}
+
+// Purge drops the messages of a queue that wait for a consumer, and counts them.
+func (c *Client) Purge(ctx context.Context, q *Queue) (n int64, _ error) {
+	session := c.s.opts.Gateway.Open(c.caller.Identity, nil)
+	for _, shard := range c.s.shardsOf(q) {
+		purged, err := session.PurgeReady(ctx, shard, q.Topic, q.Topic)
+		if err != nil {
+			return n, err
+		}
+		n += purged
+	}
+	return n, nil
+}
+
+// DeleteQueue deletes a queue with its messages and bindings, and counts the messages that have waited. Of an adopted topic, only the
+// queue's group gives up its messages.
+func (c *Client) DeleteQueue(ctx context.Context, q *Queue, ifUnused, ifEmpty bool) (int64, error) {
+	n, err := c.Ready(ctx, q)
+	if err == nil && ifEmpty && n > 0 {
+		err = refusal.New(refusal.Conflict, "queue '%s' in vhost '%s' not empty", q.Name, q.Host)
+	}
+	if err == nil {
+		err = callChange(ctx, c.s, c.caller.Identity, deleteOp, deleteRequest{q.Topic, c.connection, q.ID, ifUnused})
+	}
+	if err != nil {
+		return 0, err
+	}
+	c.unclaim(ctx, q.Topic)
+	if q.Adopted {
+		return c.Purge(ctx, q)
+	}
+	return n, nil
+}

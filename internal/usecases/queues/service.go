@@ -1,0 +1,133 @@
+package queues
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/base/keylock"
+	"github.com/metaqio/metaq/internal/base/panics"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
+)
+
+// Options supply the dependencies of a [Service].
+type Options struct {
+	Router  *leader.Router
+	Gateway *gateway.Gateway
+	Manage  *manage.Service
+	Routing *routing.Service
+	Graph   *graph.Replica
+	Log     *slog.Logger
+}
+
+// Service is one node's part of the queues. It is safe for concurrent use.
+type Service struct {
+	opts    Options
+	control *broker.Broker   // this node's replica
+	session *gateway.Session // with the server's own identity
+
+	changing      chan struct{} // a lock that serializes the changes at the leader of the control shard
+	usage         usage
+	presence      presence
+	subscriptions subscriptions
+	trimming      keylock.Set[string]
+}
+
+// New creates the service, and adds its operations to the router.
+func New(o Options) *Service {
+	s := &Service{opts: o, control: o.Router.Catalog(), session: o.Gateway.Open(admission.ServerIdentity(), nil), changing: make(chan struct{}, 1)}
+	s.usage.wake = make(chan struct{}, 1)
+	s.presence = presence{node: rand.Text(), lock: make(chan struct{}, 1), uses: map[useKey]use{}, started: make(chan struct{}, 1)}
+	s.handleQueues()
+	s.handleExchanges()
+	s.handleUsage()
+	s.handleTrims()
+	return s
+}
+
+// Run expires messages, deletes unused queues and reports this node's consumers, until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var tasks panics.Tasks
+	defer tasks.Wait()
+	tasks.Go(s.opts.Log, func() { s.runPresence(ctx) })
+	tasks.Go(s.opts.Log, func() { s.runLifetimes(ctx) })
+	watchers := watchers{s: s, tasks: &tasks, running: map[string]watcher{}}
+	for feed := (feed{control: s.control}); ctx.Err() == nil; feed.await(ctx) {
+		topics, complete := feed.next()
+		if !complete {
+			topics = slices.Concat(table.Keys(s.control.Records), slices.Collect(maps.Keys(watchers.running)), s.subscriptions.topics())
+		}
+		for _, topic := range topics {
+			q := s.queue(topic)
+			watchers.update(ctx, topic, q)
+			s.subscriptions.endOthers(topic, s)
+			if _, hasRow := table.Get(s.control.Records, topic); hasRow {
+				s.usage.schedule(topic)
+			}
+		}
+	}
+	return nil
+}
+
+// queue finds a queue that is ready by the name of its topic, or returns nil.
+func (s *Service) queue(topic string) *Queue {
+	row, ok := table.Get(s.control.Records, topic)
+	if !ok || row.Value.State != ready || !s.hasTopic(&row.Value) {
+		return nil
+	}
+	return &row.Value
+}
+
+// hasTopic is false after an operator has deleted the topic.
+func (s *Service) hasTopic(q *Queue) bool {
+	t, ok := s.control.CatalogTopic(q.Topic)
+	return ok && t.ID == q.TopicID
+}
+
+// exists reports whether a queue is still there, and not another of its name.
+func (s *Service) exists(q *Queue) bool {
+	now := s.queue(q.Topic)
+	return now != nil && now.ID == q.ID
+}
+
+// shardsOf lists the shards of a queue in a stable order. Only an adopted topic has several.
+func (s *Service) shardsOf(q *Queue) []string {
+	t, _ := s.control.CatalogTopic(q.Topic)
+	return slices.Sorted(maps.Keys(t.Configs(s.opts.Router.Shards())))
+}
+
+// feed names the topics whose queues may have changed.
+type feed struct {
+	control               *broker.Broker
+	rowsChanged, catalog  <-chan struct{} // nil before the first call of next
+	nextRecord, nextTopic int64
+}
+
+// next returns the changes since the last call. If they are not complete, any queue may have changed.
+func (f *feed) next() (topics []string, complete bool) {
+	first := f.rowsChanged == nil
+	f.rowsChanged, f.catalog = table.Changed(f.control.Records), nil
+	if table.Len(f.control.Records) > 0 { // other topics cost nothing while there is no queue
+		f.catalog = f.control.CatalogChanged()
+	}
+	keys, nextRecord, allRecords := f.control.ChangedRecords(f.nextRecord)
+	topics, nextTopic, allTopics := f.control.ChangedTopics(f.nextTopic)
+	f.nextRecord, f.nextTopic = nextRecord, nextTopic
+	return manage.Distinct(slices.Concat(topics, keys[string(table)])), allRecords && allTopics && !first
+}
+
+func (f *feed) await(ctx context.Context) {
+	select {
+	case <-f.rowsChanged:
+	case <-f.catalog:
+	case <-ctx.Done():
+	}
+}
