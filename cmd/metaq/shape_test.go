@@ -268,6 +268,21 @@ func TestAShorterRetentionSaysWhatGoesBeyondTheLog(t *testing.T) {
 	l.ok("topic update ledger --attribute retention.time=1s --discard")
 }
 
+func TestATopicThatCeasesToKeepUnconsumedMessagesSaysWhichGo(t *testing.T) {
+	t.Parallel()
+	l := startLive(t)
+	l.ok("topic create jobs --queues 1 --attribute retention.unconsumed=keep")
+	l.ok("message send -t jobs --body x --count 3")
+	sent := time.Now()
+	l.ok("topic update jobs --attribute retention.unconsumed=delete") // the log keeps them
+	l.ok("topic update jobs --attribute retention.unconsumed=keep --attribute retention.time=1s")
+	require.Eventually(t, func() bool { return time.Since(sent) > 1100*time.Millisecond }, time.Minute, 20*time.Millisecond)
+	for _, value := range []string{"delete", ""} {
+		l.says(exitFailed, "does not keep on broker-a: 3", "topic update jobs --attribute retention.unconsumed="+value)
+	}
+	l.ok("topic update jobs --attribute retention.unconsumed= --discard")
+}
+
 func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
 	t.Parallel()
 	l := startLive(t, func(s *daemon.Settings) {

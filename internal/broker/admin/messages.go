@@ -199,3 +199,12 @@ func (a *Admin) RetainedUntil(topic string, queueID int32) message.QueueOffset {
 	}
 	return w.EndAt(a.f.Store.Shard.Log().Start())
 }
+
+// FirstUnfinished is the offset of a queue before which all groups of its topic have finished all messages.
+func (a *Admin) FirstUnfinished(topic string, queueID int32) message.QueueOffset {
+	w, exists := a.f.Store.Window(topic, queueID)
+	if !exists {
+		return 0
+	}
+	return a.f.Retention.FirstUnfinished(&w)
+}

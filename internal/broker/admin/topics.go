@@ -178,6 +178,9 @@ func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topi
 				before = &was
 			}
 		}
+		if config.KeepsUnconsumed() {
+			return a.f.Store.RequireFormat(ctx, max(entry.FormatRouting, entry.FormatRetention))
+		}
 		_, boundsTransactions := config.Attributes[sending.AttributeMaxTransactionTime]
 		if a.f.Retention.NeedsFormat(before, &config) || keepsKafkaSettings(config.Attributes) || config.UsesAppendTime() || boundsTransactions {
 			return a.f.Store.RequireFormat(ctx, entry.FormatRetention)

@@ -75,7 +75,7 @@ func (v *view) topicSpace(list []archival.TopicSpace) *ui.Table {
 		if !s.Oldest.IsZero() {
 			oldest = v.When(s.Oldest)
 		}
-		kept := v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention}))
+		kept := v.keptFor(s.Compacted, s.KeepsUnconsumed, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention}))
 		t.Add(name, kit.Text(s.Owner), kept, bytesOf(s.DiskBytes), optional(s.RetainedBytes, kit.Size), optional(s.ArchiveBytes, kit.Size), oldest)
 	}
 	return t
@@ -131,11 +131,12 @@ func (v *view) settleArchive(r archival.OwnerRequest, a *action) *action {
 }
 
 func (v *view) retention(attributes map[string]string) ui.Cell {
-	return v.keptFor(attributes[entry.AttributeCleanup] == entry.Compaction, entry.RetentionTime(attributes))
+	t := entry.Topic{Attributes: attributes}
+	return v.keptFor(t.Compacted(), t.KeepsUnconsumed(), entry.RetentionTime(attributes))
 }
 
 // keptFor returns a cell with a topic's own retention time, or else the server's.
-func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
+func (v *view) keptFor(compacted, keepsUnconsumed bool, own time.Duration) ui.Cell {
 	kept, _ := units.ParseDuration(v.setting("retention-time").Value)
 	switch {
 	case compacted && (own == 0 || own == entry.Forever):
@@ -144,6 +145,8 @@ func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
 		return kit.Text(v.Duration(own.Seconds())).WithNote(v.T("The newest of each key"))
 	case own == entry.Forever:
 		return kit.Text(v.T("For ever"))
+	case keepsUnconsumed:
+		return kit.Text(v.Duration(cmp.Or(own, kept).Seconds())).WithNote(v.T("Unconsumed ones stay"))
 	}
 	return kit.Text(v.Duration(cmp.Or(own, kept).Seconds()))
 }

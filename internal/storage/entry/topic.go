@@ -192,10 +192,11 @@ func (c *PutLights) ParseBody(b []byte) error {
 	})
 }
 
-// The attribute of a topic that names the type of its messages, and the type whose message groups are ordered.
+// The attribute of a topic that names the type of its messages, the type whose message groups are ordered, and that of a parent of lite topics.
 const (
 	AttributeMessageType = "message.type"
 	TypeFIFO             = "FIFO"
+	TypeLite             = "LITE"
 )
 
 // FIFO reports whether the topic has that type.

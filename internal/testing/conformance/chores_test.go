@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -15,8 +16,12 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
 )
 
 // What the broker does by itself about its clock and its disk. Clients only fill it, so these tests run once,
@@ -251,6 +256,96 @@ func TestTopicsThatOutliveTheLogHaveAShareOfTheDisk(t *testing.T) {
 	require.Len(t, got, sent)
 	f.configure(func(c *broker.Config) { c.RetainedMaxUse = 0.5 })
 	eventually(t, func() bool { return !refused() }, "a larger share takes sends again")
+}
+
+func TestAFullShareRefusesOnlyTheTopicsThatHoldMuchOfIt(t *testing.T) {
+	t.Parallel()
+	f, body := startFilling(t), strings.Repeat("x", 2000)
+	f.makeWith("Forgotten", 1, "+retention.unconsumed=keep")
+	f.makeWith("Busy", 1, "+retention.unconsumed=keep")
+	f.makeGroup("G", nil)
+	f.c.fill("Busy", 0, 300, body) // more than the share
+	f.c.commit("G", "Busy", 0, 300)
+	f.c.mustSend("Busy", 0, "unfinished", "")
+	eventually(t, func() bool { n := f.b.RetainedBytes(); return 0 < n && n < 10_000 }, "finished messages do not count")
+	f.configure(func(c *broker.Config) { c.RetainedMaxUse = 0.05 })
+
+	refused := func() bool { return refusedFor(f.c.send("Forgotten", 0, body, "").err, refusal.Unavailable) }
+	eventually(t, refused, "unfinished messages count while they are in the log")
+	require.ErrorContains(t, f.c.send("Forgotten", 0, body, "").err, "(retained-max-use), and topic Forgotten holds")
+	largest := f.b.Sampler.Health().Retained.Largest
+	require.Equal(t, "Forgotten", largest.Name)
+	require.True(t, largest.Unconsumed)
+	f.c.mustSend("Busy", 0, "goes on", "")
+	f.makeWith("New", 1, "+retention.unconsumed=keep")
+	f.c.mustSend("New", 0, "goes on", "")
+
+	f.disk.others.Store(f.disk.size*88/100 - f.disk.log())
+	eventually(t, func() bool { return f.low("T", 0) > 0 }, "a full disk takes the messages of other topics")
+	require.Zero(t, f.low("Forgotten", 0))
+	f.c.commit("G", "Forgotten", 0, f.high("Forgotten", 0))
+	eventually(t, func() bool { return !refused() }, "a consumed topic takes sends again")
+}
+
+func TestAMessageThatWaitsForItsMessageGroupIsKept(t *testing.T) {
+	t.Parallel()
+	r, c := alone.startRetained(t, "+retention.unconsumed=keep")
+	byGroup := func(r *popping.Request) { r.ByMessageGroup, r.QueueID = true, 0 }
+	for _, key := range []string{"a", "a", "b"} {
+		c.mustSend("T", 0, key, props("__SHARDINGKEY", key))
+	}
+	first, second := c.popSoon("G", "T", byGroup, popAtMost(1)), c.popSoon("G", "T", byGroup, popAtMost(1))
+	require.Equal(t, []string{"a", "b"}, bodiesOf(slices.Concat(first, second)))
+	c.ack(first[0], second[0])
+	r.dropLog(c)
+	require.EqualValues(t, 1, r.low("T", 0))
+	c = r.restart()
+	last := c.popSoon("G", "T", byGroup)
+	require.Equal(t, []string{"a"}, bodiesOf(last))
+	c.ack(last...)
+	eventually(t, func() bool { return r.low("T", 0) == 3 }, "all is finished")
+}
+
+func TestADeadLetterOfAKeepingTopicStaysUntilItIsDismissed(t *testing.T) {
+	t.Parallel()
+	r, c := alone.startRetained(t, "+retention.unconsumed=keep")
+	dead := message.DLQTopic("G")
+	r.makeGroup("G", nil)
+	c.sendArchived(0, 4)
+	for _, record := range c.read("T", 0, 0) {
+		require.NoError(t, c.sendBack("G", record.Position, -1))
+	}
+	c.commit("G", "T", 0, 2)
+	letter := c.await(dead, 0, 0)
+	r.dropLog(c)
+	require.Len(t, c.read(dead, 0, 0), 2)
+	_, err := r.admin().Letters().Dismiss(t.Context(), "G", []letters.Letter{letters.LetterOf(&letter)})
+	require.NoError(t, err)
+	eventually(t, func() bool { return r.low(dead, 0) == 1 }, "the dismissed letter goes")
+}
+
+func TestKeepingUnconsumedMessagesNeedsTheFormat(t *testing.T) {
+	t.Parallel()
+	var older atomic.Bool
+	var raised atomic.Int64
+	check := func(format int) error {
+		if older.Load() && format >= entry.FormatRouting {
+			return shard.ErrOlderMember
+		}
+		return nil
+	}
+	older.Store(true)
+	r, _ := alone.start(t, options{broker: func(o *broker.Options) {
+		o.CheckFormat, o.Raise = check, func(format int) error { raised.Store(int64(format)); return check(format) }
+	}})
+	topic := entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6, Attributes: map[string]string{"+retention.unconsumed": "keep"}}
+	err := r.admin().PutTopic(t.Context(), topic)
+	require.ErrorIs(t, err, shard.ErrOlderMember)
+	require.ErrorContains(t, err, "retention.unconsumed")
+	require.False(t, r.hasTopic("T"))
+	older.Store(false)
+	require.NoError(t, r.admin().PutTopic(t.Context(), topic))
+	require.EqualValues(t, entry.FormatRouting, raised.Load())
 }
 
 // A clock that is ahead, for a moment or for long, does not make messages old.

@@ -76,6 +76,45 @@ func (s suite) TestATopicOutlivesTheLogWithoutAnArchive(t *testing.T) {
 	}, "the topic's own time ends")
 }
 
+func (s suite) TestATopicKeepsWhatAGroupHasNotFinished(t *testing.T) {
+	r, c := s.start(t, options{
+		stopped: true, crashable: true,
+		shard: func(o *shard.Options) {
+			o.SegmentBytes, o.RingBytes, o.CheckpointBytes, o.Durability = archivedSegment, 1<<20, 20_000, shard.Sync
+		},
+		config: func(c *broker.Config) { c.RetentionBytes, c.RetentionPeriod = 2*archivedSegment, 5*time.Millisecond },
+	})
+	r.makeWith("T", 1, "+retention.unconsumed=keep")
+	r.makeTopic("Other", 1)
+	c.mustSend("Other", 0, "gone", "")
+	for i := range 20 {
+		c.mustSend("T", 0, archivedBody(i), "")
+	}
+	r.dropLog(c)
+	require.Positive(t, r.low("Other", 0))
+	c = r.powerCut(vfs.CrashCloneCfg{})()
+	for popped := 0; popped < 20; {
+		for _, d := range c.popSoon("G", "T", invisible(time.Hour)) {
+			require.Equal(t, archivedBody(popped), string(d.Record.Body), "without a group nothing was finished")
+			if popped++; popped != 8 {
+				c.ack(d)
+			}
+		}
+	}
+	eventually(t, func() bool { return r.low("T", 0) == 7 }, "what precedes the leased message goes")
+	r.dropLog(c)
+	c = r.restart()
+	require.EqualValues(t, 7, r.low("T", 0))
+
+	r.pass(2 * time.Hour)
+	eventually(t, func() bool { return r.low("T", 0) == 20 }, "the message has moved to the group's retries")
+	r.dropLog(c)
+	again := c.popSoon("G", "T")
+	require.Equal(t, []string{archivedBody(7)}, bodiesOf(again))
+	c.ack(again...)
+	eventually(t, func() bool { return r.low(message.PopRetryTopicV2("G", "T"), 0) == 1 }, "the finished retry goes")
+}
+
 func (s suite) TestARetainedTopicMovesToAnArchiveThatIsSetLater(t *testing.T) {
 	r, c := s.startRetained(t, "+retention.time=forever")
 	c.sendArchived(0, 100)

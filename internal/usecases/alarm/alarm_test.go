@@ -194,6 +194,18 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 	}
 }
 
+func TestAFullShareNamesItsLargestTopicOfAnyShard(t *testing.T) {
+	judging(t, func(t *testing.T, w *watch) {
+		of := func(topic string, bytes int64) sample.Replica {
+			largest := sample.RetainedTopic{Name: topic, Bytes: bytes, Unconsumed: true}
+			return sample.Replica{Node: "n", Retained: sample.Retained{Bytes: 90, Limit: 100, Largest: largest}}
+		}
+		fs := findings{rules: w.ruleSet(), found: map[key]*finding{}}
+		fs.retained([]sample.Replica{of("small", 1), of("forgotten", 80), of("other", 9)})
+		require.Contains(t, fs.found[key{RetainedSpace, "n"}].summary, "the unconsumed messages of topic forgotten")
+	})
+}
+
 func TestLifeOfAnAlarm(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
 		bad, good, id, fires := lagging("G"), lagging(), key{Lag, "G"}.id(), []string{"all firing G"}

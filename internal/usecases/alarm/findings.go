@@ -70,6 +70,7 @@ func (fs *findings) examine(s *sample.Sample) {
 	for i := range s.Bindings {
 		fs.binding(&s.Bindings[i], s.At)
 	}
+	fs.retained(s.Replicas)
 	for i := range s.Replicas {
 		fs.node(&s.Replicas[i])
 		if s.Replicas[i].Leads {
@@ -211,6 +212,28 @@ func (fs *findings) shard(r *sample.Replica) {
 	}
 }
 
+// retained names the topic that takes the most of each node's share, in any of its shards.
+func (fs *findings) retained(replicas []sample.Replica) {
+	nodes := map[string]sample.Retained{}
+	for i := range replicas {
+		r := &replicas[i]
+		if known := nodes[r.Node]; r.Failure == "" && (known.Limit == 0 || r.Retained.Largest.Bytes > known.Largest.Bytes) {
+			nodes[r.Node] = r.Retained
+		}
+	}
+	for node, r := range nodes {
+		percent, largest := 100*r.Use(), names.ShownTopic(r.Largest.Name)
+		switch f := fs.check(RetainedSpace, node, percent); {
+		case r.Largest.Unconsumed:
+			f.say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB, most of all the unconsumed messages of topic %s", node, percent, r.Limit>>20, largest)
+		case r.Largest.Name != "":
+			f.say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB, most of all topic %s", node, percent, r.Limit>>20, largest)
+		default: // of an older release
+			f.say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB", node, percent, r.Limit>>20)
+		}
+	}
+}
+
 func (fs *findings) node(r *sample.Replica) {
 	if r.Failure != "" {
 		fs.check(ReplicaFailed, r.Node, 1).say("Shard %s on node %s has failed: %s", r.Shard, r.Node, r.Failure)
@@ -218,8 +241,6 @@ func (fs *findings) node(r *sample.Replica) {
 	}
 	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
 	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
-	fs.check(RetainedSpace, r.Node, 100*r.Retained.Use()).
-		say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB", r.Node, 100*r.Retained.Use(), r.Retained.Limit>>20)
 	f := fs.check(SlowSync, r.Node, r.Sync.Seconds())
 	if r.Hangs != "" {
 		f.say("The disk of node %s hangs: %s", r.Node, r.Hangs)

@@ -147,7 +147,7 @@ var kinds = []KindInfo{
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",
 		"Free or add space, but delete nothing in the data folder; the node resumes by itself.", 0, 0, Critical},
 	{RetainedSpace, ofNode, "percent", "The topics that are kept longer than the log fill their share of the disk: at `retained-max-use` sends to them are refused.",
-		"Find them with `metaq archive topics`. Shorten their `retention.time`, enlarge the disk or the share, or set an archive.", 80, 60, Warning},
+		"Find them with `metaq archive topics`. Consume or purge those that keep unconsumed messages, shorten the `retention.time` of others, enlarge the disk or the share, or set an archive.", 80, 60, Warning},
 	{SlowSync, ofNode, "seconds", "The disk is slow to sync, which holds up sends.",
 		"Look at `iostat -x 1` and `dmesg` on the node, and move other work off that disk.", 0.1, 120, Warning},
 	{Degraded, ofNode, "steps", "Sends wait long for their commit, so the node has reduced its other work.",

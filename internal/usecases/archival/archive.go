@@ -62,11 +62,12 @@ type OwnerSpace struct {
 
 // TopicSpace is the space of a topic.
 type TopicSpace struct {
-	Topic     string `json:"topic"`
-	Owner     string `json:"owner,omitempty"`
-	Retention string `json:"retention,omitempty" doc:"Its attribute retention.time."`
-	Compacted bool   `json:"compacted,omitempty"`
-	Archived  bool   `json:"archived,omitempty" doc:"It is uploaded to the archive, or still has objects."`
+	Topic           string `json:"topic"`
+	Owner           string `json:"owner,omitempty"`
+	Retention       string `json:"retention,omitempty" doc:"Its attribute retention.time."`
+	Compacted       bool   `json:"compacted,omitempty"`
+	KeepsUnconsumed bool   `json:"keeps_unconsumed,omitempty" doc:"Its attribute retention.unconsumed is keep."`
+	Archived        bool   `json:"archived,omitempty" doc:"It is uploaded to the archive, or still has objects."`
 	Space
 	Inherited int64     `json:"inherited_objects,omitempty" doc:"Objects of the cluster that this one is a restored copy of. They are never deleted from here."`
 	Oldest    time.Time `json:"oldest,omitzero" doc:"The store time of the first message in the archive."`
@@ -141,7 +142,7 @@ func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {
 	for i := range list {
 		t, _ := m.catalog.CatalogTopic(list[i].Topic)
 		t = t.Any()
-		list[i].Retention, list[i].Compacted = t.Attributes[entry.AttributeRetentionTime], t.Compacted()
+		list[i].Retention, list[i].Compacted, list[i].KeepsUnconsumed = t.Attributes[entry.AttributeRetentionTime], t.Compacted(), t.KeepsUnconsumed()
 		if m.opts.Owner != nil {
 			list[i].Owner = m.opts.Owner(list[i].Topic)
 		}

@@ -134,10 +134,11 @@ func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) 
 	return starts, manage.RequireAll(missing, err)
 }
 
-// OutlivesLog reports whether a topic is kept for longer than the log, so that the index of keys lacks its older messages.
+// OutlivesLog reports whether a topic may be kept for longer than the log, so that the index of keys lacks its older messages.
 func (m *Service) OutlivesLog(topic string) bool {
 	t, _ := m.catalog.CatalogTopic(topic)
-	return m.catalog.Config().Outlasts(entry.RetentionTime(t.Any().Attributes))
+	t = t.Any()
+	return t.KeepsUnconsumed() || m.catalog.Config().Outlasts(entry.RetentionTime(t.Attributes))
 }
 
 // SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.

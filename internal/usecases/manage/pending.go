@@ -56,6 +56,8 @@ type shardCut struct {
 	Whole  bool          // the shard loses the topic
 	Older  time.Duration // if positive, only the messages above this age go
 	Logged bool          // with Older: the topic ceases to outlive the log, so its retained messages go too
+	// Unfinished, with Older, says that the topic ceases to keep its unconsumed messages, and that only those count.
+	Unfinished bool `cbor:",omitempty"`
 }
 
 type pendingRequest struct {
@@ -148,7 +150,13 @@ func (p *pendingCount) countExpired(ctx context.Context) error {
 		if p.cut.Logged {
 			young = max(young, p.admin().RetainedUntil(p.topic.Name, q.Queue))
 		}
-		n += int64(max(young-q.Min, 0))
+		from := q.Min
+		if p.cut.Unfinished {
+			from = p.admin().FirstUnfinished(p.topic.Name, q.Queue)
+		} else if p.topic.KeepsUnconsumed() {
+			young = min(young, p.admin().FirstUnfinished(p.topic.Name, q.Queue))
+		}
+		n += int64(max(young-from, 0))
 	}
 	p.add(PendingExpired, "", n, false)
 	return nil

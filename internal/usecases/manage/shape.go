@@ -225,7 +225,8 @@ var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, i
 	return none, nil
 })
 
-// cuts returns what a change takes by fewer read queues, and by a shorter retention of a topic that outlives the log.
+// cuts returns what a change takes by fewer read queues, by a shorter retention of a topic that outlives the log, and by no longer
+// keeping unconsumed messages.
 func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shardCut) {
 	if read := cmp.Or(ch.ReadQueues, ch.Queues); read != nil {
 		fewer, table := m.cutsOf(t, ch.Shard, shardCut{From: *read}), partitions.Of(m.catalog.Records, t)
@@ -242,6 +243,31 @@ func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shard
 	}
 	if c := m.catalog.Config(); changes && (keep > 0 || text == "") && c.Outlasts(before) && (before == entry.Forever || keep < before) {
 		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{Older: cmp.Or(keep, entry.Forever), Logged: !c.Outlasts(keep)}))
+	}
+	if value, changes := ch.Attributes[entry.AttributeUnconsumed]; changes && (value == "" || value == entry.DeleteUnconsumed) {
+		cuts = append(cuts, ch.unconsumedCuts(m, t))
+	}
+	return cuts
+}
+
+// unconsumedCuts returns what retention takes from the shards on which a topic ceases to keep its unconsumed messages.
+func (ch *TopicChange) unconsumedCuts(m *Service, t *entry.Topic) map[string]shardCut {
+	cuts, c := map[string]shardCut{}, m.catalog.Config()
+	for shard, own := range t.Configs(m.shards()) {
+		if !own.KeepsUnconsumed() || cmp.Or(ch.Shard, shard) != shard {
+			continue
+		}
+		after := maps.Clone(own.Attributes)
+		maps.Copy(after, ch.Attributes)
+		keep := parseRetention(after[entry.AttributeRetentionTime])
+		if after[entry.AttributeRetentionTime] == entry.RetentionForever {
+			keep = entry.Forever
+		}
+		cut := shardCut{Older: cmp.Or(keep, c.RetentionTime, entry.Forever), Logged: !c.Outlasts(keep), Unfinished: true}
+		if after[entry.AttributeRetentionBytes] != "" { // any of them may be beyond that size
+			cut.Older = time.Nanosecond
+		}
+		cuts[shard] = cut
 	}
 	return cuts
 }

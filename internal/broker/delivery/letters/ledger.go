@@ -82,6 +82,19 @@ func (l *Ledger) Read(group string) (Set, error) {
 	return set, err
 }
 
+// FirstNew returns for each queue of a group's dead letters the offset before which none is new, or nil if their states cannot be read.
+func (l *Ledger) FirstNew(group string) (first []message.QueueOffset) {
+	set, _ := l.Read(group)
+	for i := range set {
+		first = append(first, set[i].High)
+		for from := range set[i].From(0, New) {
+			first[i] = from
+			break
+		}
+	}
+	return first
+}
+
 // read is like Read, and also returns the keys of the pages whose letters are deleted.
 func (l *Ledger) read(group string) (set Set, obsolete []string, _ error) {
 	rows := pageTable.WithPrefix(l.records, group+"/") // before the windows, which then cover all that the pages know

@@ -43,9 +43,18 @@ type destination struct {
 	exampleTag string // the first ambiguous tag, kept so that counting does not allocate
 }
 
-// takesRetainedSpace reports whether sends count for retained-max-use. A retry has to be stored in any case.
-func (d *destination) takesRetainedSpace() bool {
-	return d.queues != nil && d.queues.Retained() && !d.queues.CreatedCompacted() && d.name[0] != '%'
+// retainedRefusal says why retained-max-use refuses sends to a topic, or is nil. A retry has to be stored in any case.
+func (p *Pass) retainedRefusal(d *destination) *refusal.Error {
+	why := p.store.RefusingRetained.Load()
+	switch {
+	case why == nil || d.queues == nil || d.name[0] == '%':
+		return nil
+	case d.topic.KeepsUnconsumed():
+		return (*p.store.RefusingUnconsumed.Load())[d.queues]
+	case d.queues.Retained() && !d.queues.CreatedCompacted():
+		return why
+	}
+	return nil
 }
 
 // find looks up a topic; nil when there is none.

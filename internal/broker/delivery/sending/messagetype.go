@@ -21,7 +21,7 @@ const (
 	TypeDelay       = "DELAY"
 	TypeTransaction = "TRANSACTION"
 	TypePriority    = "PRIORITY"
-	TypeLite        = "LITE"
+	TypeLite        = entry.TypeLite
 	TypeMixed       = "MIXED"       // of a topic: any
 	TypeUnspecified = "UNSPECIFIED" // of a topic: any
 )

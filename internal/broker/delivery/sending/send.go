@@ -99,7 +99,7 @@ func (p *Pass) Send(admitted admission.AdmittedSend, r *Request) (Ticket, error)
 	if err != nil {
 		return Ticket{}, err
 	}
-	if why := p.store.RefusingRetained.Load(); why != nil && d.takesRetainedSpace() && !r.internal {
+	if why := p.retainedRefusal(d); why != nil && !r.internal {
 		return Ticket{}, why
 	}
 	queueID, err := p.chooseQueue(r, d)

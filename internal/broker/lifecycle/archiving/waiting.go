@@ -23,7 +23,7 @@ func (s *Service) archivedTopics() (names []string, early int) {
 	early = len(names)
 	for _, series := range s.store.Archive.All() {
 		if _, found := slices.BinarySearch(names[:early], series.Topic); !found && !series.Deleted && series.Live < series.Next {
-			if t, _ := s.store.Topic(series.Topic); entry.RetentionTime(t.Attributes) > 0 {
+			if t, _ := s.store.Topic(series.Topic); entry.RetentionTime(t.Attributes) > 0 && !t.KeepsUnconsumed() {
 				names = append(slices.Clip(names), series.Topic)
 			}
 		}
@@ -47,7 +47,7 @@ func (s *Service) outlastingTopics() []string {
 		if queues != nil && (queues.Compactable() || queues.Retained() && c.Archive == nil) { // the disks keep these
 			return
 		}
-		if t != nil && !t.Compacted() && c.Outlasts(entry.RetentionTime(t.Attributes)) {
+		if t != nil && !t.Compacted() && !t.KeepsUnconsumed() && c.Outlasts(entry.RetentionTime(t.Attributes)) {
 			s.topics.names = append(s.topics.names, name)
 		}
 	}

@@ -11,4 +11,6 @@
 // A topic is called retained if it is compacted, or kept longer than the log without being archived in object storage. The records of a
 // retained topic are also copied to the key-value store, once. That store is used because snapshots, backups and repairs already include
 // it; separate files would need support in each of these features.
+//
+// A topic that keeps its unconsumed messages is retained from the moment at which the log would drop one of them.
 package retention

@@ -50,7 +50,7 @@ func (e *expiry) runOnce(ctx context.Context) error {
 	return nil
 }
 
-// topicsOfTheLog lists the topics and light queues that have messages, and keep them no longer than the log does.
+// topicsOfTheLog lists the topics and light queues that have messages, and keep them, once finished, no longer than the log does.
 func (s *Service) topicsOfTheLog() (list []*queue.Topic) {
 	st := s.store
 	st.Shard.RLock()
@@ -58,7 +58,7 @@ func (s *Service) topicsOfTheLog() (list []*queue.Topic) {
 	limits, listed := s.limitsOfTopics(), map[*queue.Topic]bool{}
 	st.Queues.Each(func(name string, q *queue.Queue) {
 		t := q.Topic()
-		if q.Indexed() >= q.End() || listed[t] || t.Retained() || limits[name].time > 0 || message.IsSystemTopic(name) || s.hasObjects(name) {
+		if q.Indexed() >= q.End() || listed[t] || t.Retained() && !s.keeps(name) || limits[name].time > 0 || message.IsSystemTopic(name) || s.hasObjects(name) {
 			return
 		}
 		if config := st.Topics.Get([]byte(name)); config == nil || !config.Compacted() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -41,6 +42,7 @@ type rig struct {
 	*Service
 	t        *testing.T
 	fs       *vfs.MemFS
+	faults   errorfs.Injector // may be nil
 	producer *sending.Service
 }
 
@@ -54,7 +56,11 @@ func inBubble(t *testing.T, test func(*testing.T, *rig)) {
 }
 
 func (r *rig) options() shard.Options {
-	return shard.Options{FS: r.fs, Dir: "shard", SegmentBytes: testSegment, RingBytes: 1 << 20, CheckpointBytes: 3 * testSegment, Log: slog.New(slog.DiscardHandler)}
+	var fs vfs.FS = r.fs
+	if r.faults != nil {
+		fs = errorfs.Wrap(fs, r.faults)
+	}
+	return shard.Options{FS: fs, Dir: "shard", SegmentBytes: testSegment, RingBytes: 1 << 20, CheckpointBytes: 3 * testSegment, Log: slog.New(slog.DiscardHandler)}
 }
 
 func (r *rig) open() {

@@ -93,7 +93,10 @@ func (s *Service) CheckTopic(old, t *entry.Topic) error {
 	if _, invalid := ParseCompactionTimes(t.Attributes, c.CompactionLag); err != nil || invalid != nil {
 		return cmp.Or(err, invalid)
 	}
-	switch archives := c.Archive != nil && c.Outlasts(k.time) && !t.Compacted(); {
+	if err := s.checkUnconsumed(old, t); err != nil {
+		return err
+	}
+	switch archives := c.Archive != nil && c.Outlasts(k.time) && !t.Compacted() && !t.KeepsUnconsumed(); {
 	case old != nil && !old.Compacted() && t.Compacted() && c.Archive != nil && c.Outlasts(entry.RetentionTime(old.Attributes)):
 		return refusal.New(refusal.InvalidParameter, "topic %s is archived, and the archive cannot be compacted: create a compacted topic, and copy the messages", t.Name)
 	case archives && k.bytes > 0:
@@ -112,6 +115,32 @@ func (s *Service) CheckTopic(old, t *entry.Topic) error {
 	}
 	if err := s.store.CheckFormat(entry.FormatRetention); err != nil {
 		return fmt.Errorf("topic %s needs a newer release for its retention or compaction: %w", t.Name, err)
+	}
+	return nil
+}
+
+// checkUnconsumed refuses what a topic that keeps its unconsumed messages cannot have. old is nil for a new one.
+func (s *Service) checkUnconsumed(old, t *entry.Topic) error {
+	if !t.KeepsUnconsumed() {
+		return nil
+	}
+	c := s.store.Config()
+	archived := func(t *entry.Topic) bool { return c.Archive != nil && c.Outlasts(entry.RetentionTime(t.Attributes)) }
+	refuse := func(why string) error {
+		return refusal.New(refusal.InvalidParameter, "topic %s cannot have %s=%s: %s", t.Name, AttributeUnconsumed, KeepUnconsumed, why)
+	}
+	kept := old != nil && old.KeepsUnconsumed()
+	switch {
+	case t.Compacted():
+		return refuse("compaction deletes messages whether or not they are consumed")
+	case t.Attributes[entry.AttributeMessageType] == entry.TypeLite:
+		return refuse("its lite topics reach only as far as the log")
+	case kept && archived(old): // the settings have changed since, and the topic has stayed on the disks
+	case archived(t) || old != nil && !old.Compacted() && archived(old):
+		return refuse(fmt.Sprintf("with a %s above the log's (%v) it is archived, and the archive deletes by age alone", AttributeRetentionTime, c.RetentionTime))
+	}
+	if err := s.store.CheckFormat(entry.FormatRouting); err != nil {
+		return fmt.Errorf("topic %s needs a newer release for %s: %w", t.Name, AttributeUnconsumed, err)
 	}
 	return nil
 }
@@ -172,7 +201,7 @@ func (s *Service) inheritedLimits(own map[string]topicLimits) map[string]topicLi
 // retainsLocally reports whether the disks, and not the archive, keep what a topic has beyond the log. REQUIRES: the state lock, shared.
 func (s *Service) retainsLocally(topic string) bool {
 	queues := s.store.Queues.Topic([]byte(topic))
-	return queues != nil && (queues.Compactable() || s.store.Config().Archive == nil && (queues.Retained() || !s.hasObjects(topic)))
+	return queues != nil && (queues.Compactable() || s.keeps(topic) || s.store.Config().Archive == nil && (queues.Retained() || !s.hasObjects(topic)))
 }
 
 func (s *Service) hasObjects(topic string) bool {

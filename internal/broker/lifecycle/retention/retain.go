@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -22,8 +23,14 @@ const commandsPerEntry = 256
 func (s *Service) dropLog(ctx context.Context, dropped, before message.Position, why string, await bool) (message.Position, error) {
 	s.retaining.Lock() // the archive is not waited for on behalf of a retained topic, so none may cease to be that meanwhile
 	defer s.retaining.Unlock()
+	var unstored []*entry.RetainTopic
 	if before > dropped {
-		if err := s.storeRetained(ctx); err != nil {
+		err := s.storeRetained(ctx, before)
+		if errors.Is(err, shard.ErrFull) { // only an entry that begins with DropLog may use the last bytes of the disk
+			unstored, err = s.retainedCommands(before)
+			unstored = slices.DeleteFunc(unstored, func(c *entry.RetainTopic) bool { return !c.Retained })
+		}
+		if err != nil {
 			return dropped, err
 		}
 	}
@@ -33,36 +40,34 @@ func (s *Service) dropLog(ctx context.Context, dropped, before message.Position,
 	if before <= dropped {
 		return dropped, nil
 	}
-	return before, s.store.Do(ctx, &entry.DropLog{Before: before, Reason: why})
+	if err := s.trimFinished(ctx, before); err != nil && ctx.Err() == nil {
+		s.store.Log.Warn("finished messages are copied with the unconsumed ones, and given up later", "error", err)
+	}
+	return before, s.store.Do(ctx, appendCommands([]entry.Command{&entry.DropLog{Before: before, Reason: why}}, unstored)...)
+}
+
+func appendCommands[C entry.Command](dst []entry.Command, commands []C) []entry.Command {
+	for _, c := range commands {
+		dst = append(dst, c)
+	}
+	return dst
 }
 
 // UpdateRetained brings the log up to date with the attributes of topics and the settings.
 func (s *Service) UpdateRetained(ctx context.Context) error {
 	s.retaining.Lock()
 	defer s.retaining.Unlock()
-	return s.storeRetained(ctx)
+	return s.storeRetained(ctx, 0)
 }
 
-// storeRetained writes the changes. A topic that moves to the archive stays retained until that has its copied messages. REQUIRES: retaining.
-func (s *Service) storeRetained(ctx context.Context) error {
-	changes, start := s.retainedChanges()
-	var commands []entry.Command
-	s.moving.Store(false)
-	for _, c := range changes {
-		if !c.Retained && s.Unarchived != nil {
-			first, err := s.Unarchived(c.Topic)
-			if err != nil {
-				return fmt.Errorf("find what the archive lacks of topic %s: %w", c.Topic, err)
-			}
-			if first < start {
-				s.moving.Store(true)
-				continue
-			}
-		}
-		commands = append(commands, c)
+// storeRetained writes the changes. The log is about to be dropped before a position, unless that is 0. REQUIRES: retaining.
+func (s *Service) storeRetained(ctx context.Context, before message.Position) error {
+	commands, err := s.retainedCommands(before)
+	if err != nil {
+		return err
 	}
 	for some := range slices.Chunk(commands, commandsPerEntry) {
-		switch err := s.store.Do(ctx, some...); {
+		switch err := s.store.Do(ctx, appendCommands(nil, some)...); {
 		case errors.Is(err, shard.ErrOlderMember): // no topic has been promised more than the log
 			return nil
 		case err != nil:
@@ -72,8 +77,39 @@ func (s *Service) storeRetained(ctx context.Context) error {
 	return nil
 }
 
-// retainedChanges has a command for each topic whose queues are not as its configuration asks, and the start of the log.
-func (s *Service) retainedChanges() (changes []*entry.RetainTopic, start message.Position) {
+// retainedCommands has the changes that are due. A topic that moves to the archive stays retained until that has its copied messages.
+// REQUIRES: retaining.
+func (s *Service) retainedCommands(before message.Position) (commands []*entry.RetainTopic, _ error) {
+	changes, keeping, start := s.retainedChanges()
+	for _, t := range keeping {
+		if before > start && s.hasUnfinishedBefore(t, before) {
+			if err := s.store.Allow(entry.KindRetainTopic); err != nil { // this topic has been promised more than the log
+				return nil, fmt.Errorf("keep the unconsumed messages of topic %s: %w", t.Name, err)
+			}
+			changes = append(changes, &entry.RetainTopic{Topic: t.Name, Retained: true, Start: start})
+		}
+	}
+	slices.SortFunc(changes, func(a, b *entry.RetainTopic) int { return cmp.Compare(a.Topic, b.Topic) })
+	s.moving.Store(false)
+	for _, c := range changes {
+		if !c.Retained && s.Unarchived != nil {
+			first, err := s.Unarchived(c.Topic)
+			if err != nil {
+				return nil, fmt.Errorf("find what the archive lacks of topic %s: %w", c.Topic, err)
+			}
+			if first < start {
+				s.moving.Store(true)
+				continue
+			}
+		}
+		commands = append(commands, c)
+	}
+	return commands, nil
+}
+
+// retainedChanges has a command for each topic whose queues are not as its configuration asks, the topics that keep unconsumed messages
+// and are not retained yet, and the start of the log.
+func (s *Service) retainedChanges() (changes []*entry.RetainTopic, keeping []*queue.Topic, start message.Position) {
 	st := s.store
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
@@ -83,12 +119,14 @@ func (s *Service) retainedChanges() (changes []*entry.RetainTopic, start message
 		if queues == nil || t.Absent() {
 			continue
 		}
-		retained := t.Compacted() || k.inherited || st.Config().Outlasts(k.time) && s.retainsLocally(name)
+		keeps := s.keeps(name)
+		retained := t.Compacted() || k.inherited || keeps && queues.Retained() || st.Config().Outlasts(k.time) && s.retainsLocally(name)
 		compacted := t.Compacted() && !queues.Compactable() && !s.hasObjects(name)
 		if retained != queues.Retained() || compacted {
 			changes = append(changes, &entry.RetainTopic{Topic: name, Retained: retained, Start: st.Queues.Start(), Compacted: compacted})
+		} else if keeps && !retained {
+			keeping = append(keeping, queues)
 		}
 	}
-	slices.SortFunc(changes, func(a, b *entry.RetainTopic) int { return cmp.Compare(a.Topic, b.Topic) })
-	return changes, st.Queues.Start()
+	return changes, keeping, st.Queues.Start()
 }

@@ -22,8 +22,11 @@ type Service struct {
 	Unarchived func(topic string) (message.Position, error)
 	// Size, if set, gives the bytes of a topic's records.
 	Size func(topic string) int64
-	// Leased, if set, says whether a group has popped messages of a queue and not finished them. It is called under the state lock.
-	Leased func(group, topic string, queue int32) bool
+	// FirstPopped, if set, gives the first message of a queue that a group has popped and not finished, or an offset behind the queue. It is
+	// called under the state lock.
+	FirstPopped func(group, topic string, queue int32) message.QueueOffset
+	// FirstNewLetters, if set, gives by queue the first of a group's dead letters that is neither sent again nor dismissed.
+	FirstNewLetters func(group string) []message.QueueOffset
 
 	store    *store.Store
 	registry *registry.Registry

@@ -1,8 +1,10 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
@@ -11,13 +13,21 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
 )
 
 // retainedUse is one measurement of the disk space of retained topics.
 type retainedUse struct {
 	topics map[string]sample.RetainedSpace
 	bytes  int64
+	// holders has the bytes of each topic that keeps unconsumed messages and has some.
+	holders map[*queue.Topic]int64
+	largest sample.RetainedTopic
 }
+
+// While the share is full, a topic that keeps unconsumed messages still takes sends if it holds little. That is the share divided by
+// smallDivisor, or less if such topics together could otherwise exceed the share divided by allSmallDivisor.
+const smallDivisor, allSmallDivisor = 100, 10
 
 // RetainedSpace is the latest measurement of a topic; ok is false unless the topic has a share in retained-max-use.
 func (s *Service) RetainedSpace(topic string) (space sample.RetainedSpace, ok bool) {
@@ -31,7 +41,7 @@ func (s *Service) RetainedBytes() int64 { return s.use.Load().bytes }
 // RetainedUse says how much of their share of the disk the retained topics of all shards have.
 func (s *Service) RetainedUse() sample.Retained {
 	c := s.store.Config()
-	r := sample.Retained{Bytes: s.RetainedBytes()}
+	r := sample.Retained{Bytes: s.RetainedBytes(), Largest: s.use.Load().largest}
 	if c.RetainedBytes != nil {
 		r.Bytes = c.RetainedBytes()
 	}
@@ -53,23 +63,75 @@ func (s *Service) runRetainedWatch(ctx context.Context) error {
 			topics, changes = s.sharingTopics(), now
 		}
 		s.store.Shard.RUnlock()
-		use := &retainedUse{topics: map[string]sample.RetainedSpace{}}
-		for _, t := range topics {
-			space := s.measureRetained(t)
-			use.topics[t.Name], use.bytes = space, use.bytes+space.Stored+space.Reserved
-		}
-		s.use.Store(use)
+		s.use.Store(s.measureShare(topics))
 		s.refuseRetained()
 		pause = 50 * time.Since(began)
 	}
 	return nil
 }
 
+// measureShare measures the topics that count towards retained-max-use.
+func (s *Service) measureShare(topics []*queue.Topic) *retainedUse {
+	use := &retainedUse{topics: map[string]sample.RetainedSpace{}, holders: map[*queue.Topic]int64{}}
+	for _, t := range topics {
+		s.store.Shard.RLock()
+		config, keeps := s.store.Topics.Get([]byte(t.Name)), s.keeps(t.Name)
+		outlasts := config != nil && s.store.Config().Outlasts(entry.RetentionTime(config.Attributes))
+		s.store.Shard.RUnlock()
+		var space sample.RetainedSpace
+		var bytes int64
+		if keeps {
+			space, bytes = s.measureUnfinished(t)
+		}
+		if !keeps || outlasts {
+			space = s.measureRetained(t)
+			bytes = max(bytes, space.Stored+space.Reserved)
+		}
+		if keeps && bytes == 0 {
+			continue
+		}
+		use.topics[t.Name], use.bytes = space, use.bytes+bytes
+		if keeps {
+			use.holders[t] = bytes
+		}
+		if bytes > use.largest.Bytes || bytes == use.largest.Bytes && t.Name < use.largest.Name {
+			use.largest = sample.RetainedTopic{Name: t.Name, Bytes: bytes, Unconsumed: keeps && !outlasts}
+		}
+	}
+	return use
+}
+
+// measureUnfinished estimates the disk space of a topic that keeps unconsumed messages. Only the messages from the first unfinished one of each
+// queue on count towards the share. They are assumed to have the topic's average size.
+func (s *Service) measureUnfinished(t *queue.Topic) (space sample.RetainedSpace, counted int64) {
+	list := s.progressOf(t)
+	if s.Size == nil || !slices.ContainsFunc(list, func(p progress) bool { return p.unfinished < p.end }) {
+		return space, 0
+	}
+	if t.Retained() {
+		space.Stored = sample.RetainedCopies * t.RetainedBytes()
+	}
+	var all, logged, copied, uncopied message.QueueOffset
+	for _, p := range list {
+		first := p.low // in the log
+		if w, ok := s.store.Window(t.Name, p.id); ok && space.Stored > 0 {
+			first, _ = w.Since(s.store.Shard.Log().Start()) // an error gives a lower offset, and so more bytes
+			first = min(first, p.end)
+		}
+		all, logged = all+p.end-p.low, logged+p.end-first
+		copied, uncopied = copied+max(first-p.unfinished, 0), uncopied+p.end-max(first, p.unfinished)
+	}
+	average := float64(s.Size(t.Name)) / float64(all)
+	bytesOf := func(messages message.QueueOffset) int64 { return int64(average * float64(messages)) }
+	space.Logged, space.Reserved = bytesOf(logged), sample.RetainedCopies*bytesOf(uncopied)
+	return space, space.Reserved + min(space.Stored, sample.RetainedCopies*bytesOf(copied)) // the store frees finished messages only later
+}
+
 // sharingTopics lists the topics that count towards retained-max-use. Topics that were created compacted have never had a limit, and are
 // omitted. REQUIRES: the state lock, shared.
 func (s *Service) sharingTopics() (list []*queue.Topic) {
 	for name := range s.store.Topics.Names() {
-		if t := s.store.Queues.Topic([]byte(name)); t != nil && t.Retained() && !t.CreatedCompacted() {
+		if t := s.store.Queues.Topic([]byte(name)); t != nil && (t.Retained() && !t.CreatedCompacted() || s.store.Topics.Get([]byte(name)).KeepsUnconsumed()) {
 			list = append(list, t)
 		}
 	}
@@ -108,7 +170,7 @@ func (s *Service) refuseRetained() {
 	var why *refusal.Error
 	refuse := func(found string) {
 		why = &refusal.Error{Reason: refusal.Unavailable, Setting: "retained-max-use", Text: fmt.Sprintf(
-			"the topics that are kept longer than the log %s, the limit is %.0f %% of a disk (retained-max-use): shorten their retention.time, enlarge the disk or set an archive",
+			"the topics that are kept longer than the log %s, the limit is %.0f %% of a disk (retained-max-use): consume them, shorten their retention.time, enlarge the disk or set an archive",
 			found, s.store.Config().RetainedMaxUse*100)}
 	}
 	for _, report := range s.store.Shard.DiskReports().Current() {
@@ -116,13 +178,33 @@ func (s *Service) refuseRetained() {
 			refuse("take too much on node " + report.Node)
 		}
 	}
-	if use := s.RetainedUse(); use.Full() {
+	use := s.RetainedUse()
+	if use.Full() {
 		refuse("take " + units.FormatSize(use.Bytes>>10<<10))
 	}
+	var holders map[*queue.Topic]*refusal.Error
+	if why != nil {
+		holders = s.largeHolders(cmp.Or(use.Limit, use.Bytes))
+	}
+	s.store.RefusingUnconsumed.Store(&holders)
 	switch before := s.store.RefusingRetained.Swap(why); {
 	case why == nil && before != nil:
 		s.store.Log.Info("sends to topics that are kept longer than the log are accepted again")
 	case why != nil && before == nil:
-		s.store.Log.Warn("sends to topics that are kept longer than the log are refused", "reason", why.Text)
+		s.store.Log.Warn("sends to topics that are kept longer than the log are refused", "reason", why.Text, "largest_topic", use.Largest.Name)
 	}
+}
+
+// largeHolders has a refusal for each topic whose unconsumed messages take more than a little of a share.
+func (s *Service) largeHolders(share int64) map[*queue.Topic]*refusal.Error {
+	all, large := s.use.Load().holders, map[*queue.Topic]*refusal.Error{}
+	small := share / int64(max(smallDivisor, allSmallDivisor*len(all)))
+	for t, bytes := range all {
+		if bytes > small {
+			large[t] = &refusal.Error{Reason: refusal.Unavailable, Setting: "retained-max-use", Text: fmt.Sprintf(
+				"the topics that are kept longer than the log have filled their %.0f %% of a disk (retained-max-use), and topic %s holds %s of that for its consumers: consume or purge it, or enlarge the disk",
+				s.store.Config().RetainedMaxUse*100, t.Name, units.FormatSize((bytes+1023)>>10<<10))}
+		}
+	}
+	return large
 }

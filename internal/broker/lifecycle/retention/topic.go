@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -17,10 +16,12 @@ import (
 // A topic's own retention moves the smallest offsets of its queues up, by an entry. The bytes go with the segments of the log,
 // which all topics share, or with the next checkpoint if they are retained.
 
-// limitedTopic is a topic with a retention of its own.
+// limitedTopic is a topic with a retention of its own, or one that is retained for its unconsumed messages.
 type limitedTopic struct {
 	name string
 	topicLimits
+	keeps         bool             // see Service.keeps
+	finished      int64            // with keeps: the sum of the log's start and the first unfinished offsets, at the last trim
 	next          int64            // ms, when its age is looked at again
 	trimmedBefore message.Position // the topic is trimmed by size up to this position
 	samples       []sizeSample
@@ -85,10 +86,15 @@ func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	limits := s.limitsOfTopics()
+	for name := range s.store.Topics.Names() {
+		if t := s.store.Queues.Topic([]byte(name)); t != nil && t.Retained() && limits[name] == (topicLimits{}) && s.keeps(name) {
+			limits[name] = topicLimits{}
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
-		t := known[name]
-		if t == nil || t.topicLimits != limits[name] {
-			t = &limitedTopic{name: name, topicLimits: limits[name]}
+		t, keeps := known[name], s.keeps(name)
+		if t == nil || t.topicLimits != limits[name] || t.keeps != keeps {
+			t = &limitedTopic{name: name, topicLimits: limits[name], keeps: keeps}
 		}
 		list = append(list, t)
 	}
@@ -108,13 +114,25 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
 	retries := t.inherited && message.IsRetryTopic(t.name)
 	aged := (t.time > 0 && t.time != entry.Forever || retries) && now >= t.next
-	if !aged && before == t.trimmedBefore {
+	if size.topic == nil || !aged && !t.keeps && before == t.trimmedBefore {
 		return nil
 	}
+	var groups []progress
+	if t.keeps || retries {
+		groups = s.progressOf(size.topic)
+	}
+	finished := int64(size.dropped)
+	for _, p := range groups {
+		finished += int64(p.unfinished)
+	}
+	if !aged && before == t.trimmedBefore && finished == t.finished {
+		return nil
+	}
+	followsLog := aged && retries || t.keeps && size.topic.Retained() && !s.store.Config().Outlasts(t.time) // with its finished messages
 	found := trim{topic: size.topic}
 	for id := range int32(size.queues) {
 		w, ok := s.store.Window(t.name, id)
-		if !ok || w.Low >= w.High {
+		if !ok || w.Low >= w.High || t.keeps && unfinishedIn(groups, id) <= w.Low {
 			continue
 		}
 		to, err := w.Since(before)
@@ -123,10 +141,10 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 			young, err = w.Young(&ages, t.time)
 			to = max(to, young)
 		}
-		if err == nil && aged && retries {
-			var done message.QueueOffset
-			done, err = s.finishedRetries(&w)
-			to = max(to, done)
+		if err == nil && followsLog {
+			var logged message.QueueOffset
+			logged, err = w.Since(size.dropped)
+			to = max(to, min(logged, unfinishedIn(groups, id)))
 		}
 		if err != nil {
 			return err
@@ -139,27 +157,10 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 		t.next = now + min(t.time.Milliseconds()/retentionSlackDivisor, time.Minute.Milliseconds())
 	}
 	t.trimmedBefore = before
-	return s.storeTrims(ctx, "retention of the topic", found)
-}
-
-// finishedRetries returns the offset of a retry queue before which the log has dropped the messages and no consumer needs them.
-func (s *Service) finishedRetries(w *store.Window) (message.QueueOffset, error) {
-	st, name := s.store, w.Queue.Topic().Name
-	st.Shard.RLock()
-	start, groups := st.Queues.Start(), st.Offsets.GroupsOf(name)
-	done := w.High
-	for _, group := range groups {
-		done = min(done, st.Offsets.Named(group, name).At(w.Queue.ID()))
-		if s.Leased != nil && s.Leased(group, name, w.Queue.ID()) {
-			done = 0
-		}
+	if err = s.storeTrims(ctx, "retention of the topic", found); err == nil {
+		t.finished = finished
 	}
-	st.Shard.RUnlock()
-	if len(groups) == 0 {
-		return 0, nil
-	}
-	logged, err := w.Since(start)
-	return min(done, logged), err
+	return err
 }
 
 // trim is new smallest offsets of a topic's queues.
@@ -168,20 +169,27 @@ type trim struct {
 	items []entry.QueueAt
 }
 
-// storeTrims stores them in one entry. It leaves out deleted topics, since a new one of the name has other messages at these offsets.
+// storeTrims stores them in one entry. It spares the unfinished messages of topics that keep them. It leaves out deleted topics, since a new
+// one of the name has other messages at these offsets.
 func (s *Service) storeTrims(ctx context.Context, reason string, trims ...trim) error {
 	if trims = slices.DeleteFunc(trims, func(t trim) bool { return len(t.items) == 0 }); len(trims) == 0 {
 		return nil
 	}
 	s.registry.Changing.Lock()
 	defer s.registry.Changing.Unlock()
+	for i := range trims {
+		trims[i] = s.spareUnfinished(trims[i])
+	}
 	var commands []*entry.TrimQueues
 	s.store.Shard.RLock()
 	for _, t := range trims {
-		if !t.topic.Gone() {
+		if !t.topic.Gone() && len(t.items) > 0 {
 			commands = append(commands, &entry.TrimQueues{Topic: t.topic.Name, Items: t.items, Reason: reason})
 		}
 	}
 	s.store.Shard.RUnlock()
+	if len(commands) == 0 {
+		return nil
+	}
 	return s.TrimTo(ctx, commands...)
 }

@@ -19,6 +19,7 @@ type topicSize struct {
 	topic    *queue.Topic // nil if there is none
 	queues   int
 	start    message.Position // before which it has no messages
+	dropped  message.Position // the log is dropped up to here, although segments may still be there
 	end      sizeSample       // with the bytes that have come to it since the process began
 	removals int64
 }
@@ -26,7 +27,7 @@ type topicSize struct {
 func (s *Service) measure(topic string) (size topicSize) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
-	size.start, size.end.at = s.store.Shard.Log().Start(), s.store.Shard.Applied()
+	size.start, size.dropped, size.end.at = s.store.Shard.Log().Start(), s.store.Queues.Start(), s.store.Shard.Applied()
 	t := s.store.Queues.Topic([]byte(topic))
 	if t == nil {
 		return size

@@ -69,14 +69,10 @@ func (s *Service) TrimTo(ctx context.Context, trims ...*entry.TrimQueues) error 
 	if len(trims) == 1 {
 		topic = trims[0].Topic
 	}
-	commands := make([]entry.Command, len(trims))
-	for i, c := range trims {
-		commands[i] = c
-	}
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	lost := s.lost(topic)
-	if err := s.store.Do(ctx, commands...); err != nil {
+	if err := s.store.Do(ctx, appendCommands(nil, trims)...); err != nil {
 		return err
 	}
 	s.warnLost(lost, topic)

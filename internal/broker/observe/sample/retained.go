@@ -4,6 +4,15 @@ package sample
 type Retained struct {
 	Bytes int64 // with what their messages in the log are going to need
 	Limit int64 // retained-max-use; 0 if there are no such bytes, or the disk does not tell its size
+
+	Largest RetainedTopic // of one shard
+}
+
+// RetainedTopic is a topic's part of [Retained].
+type RetainedTopic struct {
+	Name       string
+	Bytes      int64
+	Unconsumed bool // the topic keeps these bytes because a group has not finished them
 }
 
 // Use returns the used fraction of the limit, which may exceed 1.

@@ -76,6 +76,8 @@ type Store struct {
 	Refusing     atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 	// RefusingRetained is the same for the topics that have a share in retained-max-use.
 	RefusingRetained atomic.Pointer[refusal.Error]
+	// RefusingUnconsumed replaces RefusingRetained, while that is set, for the topics that keep unconsumed messages. It is stored first.
+	RefusingUnconsumed atomic.Pointer[map[*queue.Topic]*refusal.Error]
 
 	opts                 Options
 	conf                 atomic.Pointer[config.Config]

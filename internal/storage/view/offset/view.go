@@ -108,6 +108,7 @@ type key struct{ group, topic string }
 // View is the table of offsets of all groups.
 type View struct {
 	groups map[string]map[string]*Table // group → topic → offsets
+	topics map[string]map[string]*Table // the same by topic and then by group
 	tables int                          // so many
 	dirty  map[key]struct{}
 	gone   map[key]struct{}
@@ -122,7 +123,7 @@ type View struct {
 // New returns an empty view.
 func New() *View {
 	return &View{
-		groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{},
+		groups: map[string]map[string]*Table{}, topics: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{},
 		fenced: map[queueKey]struct{}{}, restated: map[queueKey]struct{}{},
 	}
 }
@@ -140,15 +141,13 @@ func (v *View) Len() int { return v.tables }
 func (v *View) TopicsOf(group string) []string { return slices.Sorted(maps.Keys(v.groups[group])) }
 
 // GroupsOf lists the groups that have offsets in a topic.
-func (v *View) GroupsOf(topic string) (out []string) {
-	for group, topics := range v.groups {
-		if topics[topic] != nil {
-			out = append(out, group)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
+func (v *View) GroupsOf(topic string) []string { return slices.Sorted(maps.Keys(v.topics[topic])) }
+
+// HasGroups reports whether any group has offsets in a topic.
+func (v *View) HasGroups(topic string) bool { return len(v.topics[topic]) > 0 }
+
+// TablesOf yields the groups of a topic with their offsets, in no particular order.
+func (v *View) TablesOf(topic string) iter.Seq2[string, *Table] { return maps.All(v.topics[topic]) }
 
 // Groups lists all groups that have offsets.
 func (v *View) Groups() []string { return slices.Sorted(maps.Keys(v.groups)) }
@@ -180,7 +179,7 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 		if err := d.ParseBody(c.Body); err != nil {
 			return err
 		}
-		for group := range v.groups {
+		for group := range v.topics[d.Name] {
 			v.remove(key{group, d.Name})
 		}
 	case entry.KindDeleteGroup:
@@ -284,7 +283,10 @@ func (v *View) table(group, topic string) *Table {
 	t := topics[topic]
 	if t == nil {
 		t = &Table{key: key{group, topic}}
-		topics[topic] = t
+		if v.topics[topic] == nil {
+			v.topics[topic] = map[string]*Table{}
+		}
+		topics[topic], v.topics[topic][group] = t, t
 		v.tables++
 	}
 	if !t.dirty {
@@ -309,6 +311,10 @@ func (v *View) remove(k key) {
 	v.tables--
 	if len(topics) == 0 {
 		delete(v.groups, k.group)
+	}
+	delete(v.topics[k.topic], k.group)
+	if len(v.topics[k.topic]) == 0 {
+		delete(v.topics, k.topic)
 	}
 	delete(v.dirty, k)
 	v.gone[k] = struct{}{}

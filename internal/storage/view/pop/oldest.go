@@ -26,3 +26,9 @@ func (v *View) Oldest(group, topic string, queue int32) (first message.QueueOffs
 	}
 	return first, out + q.out
 }
+
+// FirstPopped is the first message of a queue that a group has leased, or that waits in a list of its; math.MaxInt64 if there is none.
+func (v *View) FirstPopped(group, topic string, queue int32) message.QueueOffset {
+	first, _ := v.Oldest(group, topic, queue)
+	return min(first, v.Waiting(group, topic, queue).Offset)
+}

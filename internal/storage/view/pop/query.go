@@ -85,12 +85,6 @@ func (v *View) Out(group, topic []byte, queue int32) int {
 	return 0
 }
 
-// HasAny reports whether a group has messages of a queue, in order or not.
-func (v *View) HasAny(group, topic string, queue int32) bool {
-	_, ordered := v.InOrder([]byte(group), []byte(topic), queue)
-	return ordered || v.Out([]byte(group), []byte(topic), queue) > 0
-}
-
 // Next is when the time of the first pop is over, in ms; ok is false when there is none.
 func (v *View) Next() (due int64, ok bool) {
 	if len(v.due) == 0 {

@@ -159,7 +159,7 @@ func (s *Service) isResumed(problem error) bool {
 // retentionUse is how near a message is to its deletion, from 0 to 1: by its age, by the size of the log behind it, or by that of its topic.
 func retentionUse(b *broker.Broker, t *entry.Topic, at message.Position, age time.Duration, topicBytes int64) (use float64) {
 	c, own := b.Config(), entry.RetentionTime(t.Attributes)
-	if t.Compacted() && own == 0 {
+	if t.Compacted() && own == 0 || b.KeepsAll(t.Name) {
 		return 0
 	}
 	if keep := cmp.Or(own, c.RetentionTime); keep > 0 {
