@@ -163,7 +163,8 @@ var Table = slices.Concat([]Setting{
 		binding: optionalDuration(func(s *Settings) *time.Duration { return &s.CompressAfter }),
 	}, {
 		Name: "retained-max-use", Group: "Retention", Default: "50", Unit: "percent", Reloadable: true,
-		Help:    "Share of the disk for the topics that are kept [longer than the log](topics.md#longer-than-the-log) without an archive. Above it, sends to those topics are refused.",
+		Help: "Share of the disk for the topics that are kept [longer than the log](topics.md#longer-than-the-log) without an archive, and for unconsumed messages that topics keep. " +
+			"Above it, sends to those topics are refused, unless they keep only a few unconsumed messages.",
 		binding: integer(func(s *Settings) *int { return &s.RetainedMaxUse }, 1, 100),
 	}, {
 		Name: Archive, Group: "Retention", Reloadable: true,

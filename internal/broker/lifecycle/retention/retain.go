@@ -80,9 +80,9 @@ func (s *Service) storeRetained(ctx context.Context, before message.Position) er
 // retainedCommands has the changes that are due. A topic that moves to the archive stays retained until that has its copied messages.
 // REQUIRES: retaining.
 func (s *Service) retainedCommands(before message.Position) (commands []*entry.RetainTopic, _ error) {
-	changes, keeping, start := s.retainedChanges()
+	changes, keeping, start := s.retainedChanges(before)
 	for _, t := range keeping {
-		if before > start && s.hasUnfinishedBefore(t, before) {
+		if s.hasUnfinishedBefore(t, before) {
 			if err := s.store.Allow(entry.KindRetainTopic); err != nil { // this topic has been promised more than the log
 				return nil, fmt.Errorf("keep the unconsumed messages of topic %s: %w", t.Name, err)
 			}
@@ -107,9 +107,9 @@ func (s *Service) retainedCommands(before message.Position) (commands []*entry.R
 	return commands, nil
 }
 
-// retainedChanges has a command for each topic whose queues are not as its configuration asks, the topics that keep unconsumed messages
-// and are not retained yet, and the start of the log.
-func (s *Service) retainedChanges() (changes []*entry.RetainTopic, keeping []*queue.Topic, start message.Position) {
+// retainedChanges has a command for each topic whose queues are not as its configuration asks, and the start of the log. If the log is
+// about to be dropped before a position, keeping has the topics that keep unconsumed messages and are not retained yet.
+func (s *Service) retainedChanges(before message.Position) (changes []*entry.RetainTopic, keeping []*queue.Topic, start message.Position) {
 	st := s.store
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
@@ -119,7 +119,7 @@ func (s *Service) retainedChanges() (changes []*entry.RetainTopic, keeping []*qu
 		if queues == nil || t.Absent() {
 			continue
 		}
-		keeps := s.keeps(name)
+		keeps := (queues.Retained() || before > st.Queues.Start()) && s.keeps(name)
 		retained := t.Compacted() || k.inherited || keeps && queues.Retained() || st.Config().Outlasts(k.time) && s.retainsLocally(name)
 		compacted := t.Compacted() && !queues.Compactable() && !s.hasObjects(name)
 		if retained != queues.Retained() || compacted {

@@ -75,6 +75,10 @@ func (s *Service) measureShare(topics []*queue.Topic) *retainedUse {
 	use := &retainedUse{topics: map[string]sample.RetainedSpace{}, holders: map[*queue.Topic]int64{}}
 	for _, t := range topics {
 		s.store.Shard.RLock()
+		if !t.Retained() && !slices.ContainsFunc(t.Queues, func(q *queue.Queue) bool { return q.Indexed() < q.End() }) {
+			s.store.Shard.RUnlock()
+			continue
+		}
 		config, keeps := s.store.Topics.Get([]byte(t.Name)), s.keeps(t.Name)
 		outlasts := config != nil && s.store.Config().Outlasts(entry.RetentionTime(config.Attributes))
 		s.store.Shard.RUnlock()
@@ -83,7 +87,7 @@ func (s *Service) measureShare(topics []*queue.Topic) *retainedUse {
 		if keeps {
 			space, bytes = s.measureUnfinished(t)
 		}
-		if !keeps || outlasts {
+		if t.Retained() && (!keeps || outlasts) {
 			space = s.measureRetained(t)
 			bytes = max(bytes, space.Stored+space.Reserved)
 		}

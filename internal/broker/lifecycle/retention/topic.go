@@ -86,9 +86,9 @@ func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	limits := s.limitsOfTopics()
-	for name := range s.store.Topics.Names() {
-		if t := s.store.Queues.Topic([]byte(name)); t != nil && t.Retained() && limits[name] == (topicLimits{}) && s.keeps(name) {
-			limits[name] = topicLimits{}
+	for t := range s.store.Queues.RetainedTopics {
+		if _, limited := limits[t.Name]; !limited && s.keeps(t.Name) {
+			limits[t.Name] = topicLimits{}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(limits)) {

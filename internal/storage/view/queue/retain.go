@@ -34,6 +34,15 @@ func (t *Topic) RetainedBytes() int64 { return t.view.store.RetainedBytes(t.id) 
 // OutlivesLog reports whether the queue may have messages whose segments are deleted. It needs no lock.
 func (q *Queue) OutlivesLog() bool { return q.topic.Retained() || q.Archived() }
 
+// RetainedTopics yields the retained topics. REQUIRES: the state lock, shared.
+func (v *View) RetainedTopics(yield func(*Topic) bool) {
+	for _, t := range v.topics {
+		if t.Retained() && !yield(t) {
+			return
+		}
+	}
+}
+
 // RetentionChanges counts how often a topic has begun or ceased to be retained. REQUIRES: the state lock, shared.
 func (v *View) RetentionChanges() int64 { return v.retentionChanges }
 
