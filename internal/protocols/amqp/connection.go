@@ -38,6 +38,7 @@ type connection struct {
 	// These are set by the handshake.
 	client          *queues.Client
 	user            string
+	hasKey          bool
 	frameMax        uint32
 	channelMax      int
 	wantsCancel     bool
@@ -179,7 +180,7 @@ func (c *connection) handleOwn(m wire.Method) error {
 	case id == wire.IDConnectionCloseOK && c.closing.Load():
 		return context.Canceled
 	case id == wire.IDConnectionUpdateSecret:
-		return wire.Errorf(wire.NotImplemented, id, "a connection keeps the key with which it has signed in")
+		return c.updateSecret(id)
 	case id.Class() == wire.ClassConnection:
 		return wire.Errorf(wire.CommandInvalid, id, "unexpected %v on an open connection", id)
 	}

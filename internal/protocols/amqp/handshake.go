@@ -65,6 +65,7 @@ func (c *connection) open(ctx context.Context) (frontend.Frame, error) {
 	if err != nil {
 		return frontend.Frame{}, err
 	}
+	c.hasKey = id.Key != ""
 	c.learnAbout(started.ClientProperties)
 	c.out.method(0, &wire.ConnectionTune{ChannelMax: maxChannels, FrameMax: wire.DefaultFrameMax, Heartbeat: heartbeatSeconds})
 	tuned, err := expect[*wire.ConnectionTuneOK](c)
@@ -159,6 +160,15 @@ func (c *connection) signIn(m *wire.ConnectionStartOK) (broker.Identity, error) 
 }
 
 const guest = "guest"
+
+// updateSecret succeeds only where secrets mean nothing, because the leases and publishers of a connection cannot change their key.
+func (c *connection) updateSecret(method wire.MethodID) error {
+	if c.hasKey {
+		return wire.Errorf(wire.NotAllowed, method, "a connection keeps the key with which it has signed in: connect again")
+	}
+	c.out.method(0, &wire.ConnectionUpdateSecretOK{})
+	return nil
+}
 
 func (c *connection) learnAbout(client wire.Table) {
 	offered, _ := client.Get("capabilities").Table()

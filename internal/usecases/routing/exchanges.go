@@ -70,8 +70,8 @@ func CheckExchange(e *graph.Exchange) error {
 	if e.Alternate == e.Name && e.Name != "" {
 		return invalid("exchange %s cannot be its own alternate", quoted(e.Name))
 	}
-	if e.Declaration.Declared { // its name may have escapes
-		return checkName("an exchange", strings.ReplaceAll(e.Name, "%", "x"), MaxExchangeNameBytes)
+	if e.Declaration.Declared { // its name may have escapes, and begin with punctuation
+		return checkName("an exchange", strings.NewReplacer("%", "x", ".", "x", "_", "x", "-", "x").Replace(e.Name), MaxExchangeNameBytes)
 	}
 	return checkName("an exchange", e.Name, MaxExchangeNameBytes)
 }
