@@ -131,7 +131,8 @@ func (c *Conn) Next(channel uint16, ids ...wire.MethodID) (Message, error) {
 		if err != nil {
 			return Message{}, err
 		}
-		if c.skipped = append(c.skipped, m); wanted(m) {
+		c.skipped = append(c.skipped, m)
+		if wanted(m) {
 			i = len(c.skipped) - 1
 		}
 	}
