@@ -23,6 +23,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
+		"drop-head", "reject-publish", "reject-publish-dlx", "message-id", "alternate-exchange", "all-with-x", "any-with-x",
 	}
 	ci, err := os.ReadFile("../../.ci/run")
 	require.NoError(t, err)
@@ -31,7 +32,8 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 	}
 	for _, page := range doctest.Pages(t) {
 		for _, word := range page.Spans() {
-			if hyphenated.MatchString(word) && !strings.HasPrefix(word, "rocketmq-") && !slices.Contains(otherWords, word) {
+			isForeign := strings.HasPrefix(word, "rocketmq-") || strings.HasPrefix(word, "x-") // AMQP's arguments begin with x-
+			if hyphenated.MatchString(word) && !isForeign && !slices.Contains(otherWords, word) {
 				require.NotNil(t, byName[word], "%s: %s is no setting; correct it, or add it to otherWords", page.Path, word)
 			}
 		}

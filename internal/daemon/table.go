@@ -79,7 +79,7 @@ var Table = slices.Concat([]Setting{
 	{
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
 		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +
-			"gRPC clients follow only a rule for `grpc`; Kafka's follow one for `kafka` or for all listeners. Rules for nameserver, vip and http are accepted but have no effect.",
+			"gRPC clients follow only a rule for `grpc`; Kafka's follow one for `kafka` or for all listeners. Rules for nameserver, vip, http and amqp are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
 	}, {
 		Name: "external-ports", Group: "Listeners", Unit: "`listener=port,…`",
