@@ -74,6 +74,7 @@ var statesOutsideThePlan = map[string]string{
 	"XA branches": "they refuse a deletion themselves", "Spools": "they are kept for an operator", "Imports": "the source has the messages",
 	"Sequences": "a plan lists Kafka's partitions, see package kafka", "Open Kafka transactions": "package kafka plays them",
 	"Aborted offsets": "nothing of them is pending, see package kafka", "Marks of copies": "nothing of them is pending",
+	"Declared queues": "a plan lists their messages as those of a group",
 }
 
 func TestThePlanCoversTheInventory(t *testing.T) {

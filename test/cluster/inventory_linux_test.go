@@ -67,7 +67,7 @@ func (s *scenario) each(f func(name string, k stateKind), fates ...inventory.Fat
 // form starts a cluster of two shards, of whose nodes the last is a learner, and makes the topics.
 func (s *scenario) form(voters int) (first, learner *node) {
 	for range voters + 1 {
-		s.nodes = append(s.nodes, newNode(s.t).withKafka())
+		s.nodes = append(s.nodes, newNode(s.t).withKafka().withAMQP())
 	}
 	first, learner = s.nodes[0], s.nodes[voters]
 	s.flags = []string{"--set=shards=2", "--set=shard-drain-time=1s", "--set=transaction-timeout=1h", "--set=join-nodes=1", quickSamples, s.nodes[:voters].join()}
@@ -167,7 +167,7 @@ func (s *scenario) removeShard() {
 		k.finish(n)
 		s.played[name] = true
 	}
-	for _, name := range []string{"Archived messages", "Retained messages", "Imports"} { // their refusals hide the others
+	for _, name := range []string{"Archived messages", "Retained messages", "Declared queues", "Imports"} { // their refusals hide the others
 		blocks(name, s.kinds[name])
 	}
 	s.each(func(name string, k stateKind) {
@@ -194,7 +194,7 @@ func (s *scenario) removeShard() {
 
 // restoreBackup starts a node on the backups in n's folder.
 func (n *node) restoreBackup(more ...string) (restored *node, said string) {
-	restored = newNode(n.t).withKafka()
+	restored = newNode(n.t).withKafka().withAMQP()
 	said = restored.runLocal(append([]string{"backup", "restore", "--from", n.path("backups"), "--data", restored.path("data")}, more...)...)
 	restored.start(group{restored}.join(), "--set=join-nodes=1", "--set=transaction-timeout=1h")
 	restored.awaitReady()

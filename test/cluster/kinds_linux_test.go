@@ -72,7 +72,7 @@ func stateKinds() map[string]stateKind {
 		"Timers": timerKind(), "Half messages": halfKind(), "XA branches": branchKind(), "Leases": leaseKind(), "Dead letters": letterKind(), "Imports": importKind(),
 		"Sequences": sequenceKind(), "Archived messages": archiveKind(), "Retained messages": retainedKind(),
 		"Open Kafka transactions": openTransactionKind(), "Aborted offsets": abortedKind(),
-		"Unforwarded messages": unforwardedKind(), "Marks of copies": markKind(),
+		"Unforwarded messages": unforwardedKind(), "Marks of copies": markKind(), "Declared queues": queueKind(),
 	}
 }
 

@@ -60,6 +60,7 @@ var Kinds = []Kind{
 	{"Aborted offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindEndProducerTransaction"}},
 	{"Unforwarded messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"forwarder.progressTable", "forwarder.behindTable", "forwarder.epochTable"}},
 	{"Marks of copies", fates{Kept, Kept, Kept, Dropped, Kept, Kept, Dropped}, []string{"routed.cursors"}},
+	{"Declared queues", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"queues.table"}},
 	{"Spools", fates{Blocks, Kept, Kept, Kept, Dropped, Held, Held}, []string{"node+spool", "spooled.spools", "spooling.discardedTable"}},
 	{"Imports", fates{Kept, Blocks, Kept, Dropped, Kept, Held, Kept}, []string{"KindSkipOffsets", "KindBackdate", "importing.Imports", "importing.cursors"}},
 }
