@@ -15,7 +15,8 @@ type channel struct {
 	number uint16
 
 	ended       bool
-	lastQueue   string // for which an empty name stands
+	replies     *consumer // of direct replies; it may have ended
+	lastQueue   string    // for which an empty name stands
 	incoming    incoming
 	publisher   *queues.Publisher // nil until the first message
 	confirms    bool

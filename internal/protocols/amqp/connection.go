@@ -3,6 +3,7 @@ package amqp
 import (
 	"context"
 	"errors"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -213,6 +214,10 @@ func (c *connection) refuse(e *wire.Error) {
 func (c *connection) awaitCloseOK() {
 	for {
 		raw, f, err := c.readFrame()
+		if _, isMalformed := errors.AsType[*wire.Error](err); isMalformed {
+			c.SetReadDeadline(time.Now().Add(closeTime))
+			_, _ = io.Copy(io.Discard, c) // it ends with the connection or at the deadline
+		}
 		if err != nil {
 			return
 		}
@@ -231,7 +236,8 @@ func (c *connection) keepAlive(ctx context.Context, interval time.Duration) erro
 	for silent := 0; interval > 0 && period.Sleep(ctx, 2*interval/checks); {
 		c.out.add(false, wire.AppendHeartbeat)
 		now := c.frames.Load()
-		if silent++; now != last || now%2 == 1 { // while the server is busy, it does not read the client's heartbeats
+		silent++
+		if now != last || now%2 == 1 { // while the server is busy, it does not read the client's heartbeats
 			last, silent = now, 0
 		}
 		if silent > checks {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"math"
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
@@ -26,6 +27,7 @@ func (c *credit) left() int {
 // consumer delivers the messages of one subscription.
 type consumer struct {
 	channel      *channel
+	queue        *queues.Queue
 	tag          string
 	noAck        bool
 	subscription *queues.Subscription
@@ -83,11 +85,11 @@ func (ch *channel) returnCredit(deliveries []*unsettled) {
 }
 
 func (ch *channel) consume(m *wire.BasicConsume) error {
-	q, err := ch.queue(m.Queue)
+	q, err := ch.queueToConsume(m)
 	if err != nil {
 		return err
 	}
-	c := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	c := &consumer{channel: ch, queue: q, tag: m.ConsumerTag, noAck: m.NoAck, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if c.tag == "" {
 		c.tag = reservedPrefix + "ctag-" + rand.Text()
 	}
@@ -107,9 +109,26 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 	ch.mu.Lock()
 	ch.consumers[c.tag], c.stop, c.credit.limit = c, stop, ch.prefetch
 	ch.mu.Unlock()
+	if m.Queue == directReplyTo {
+		ch.replies = c
+	}
 	err = ch.reply(m.NoWait, &wire.BasicConsumeOK{ConsumerTag: c.tag})
 	ch.tasks.Go(ch.conn.server.opts.Listener.Log, func() { c.run(ctx) })
 	return err
+}
+
+func (ch *channel) queueToConsume(m *wire.BasicConsume) (*queues.Queue, error) {
+	a := arguments{Table: m.Arguments}
+	if priority := a.number("x-priority", math.MinInt32, math.MaxInt32); priority != nil && *priority != 0 {
+		a.unsupported("x-priority")
+	}
+	switch {
+	case a.err != nil:
+		return nil, a.err
+	case m.Queue == directReplyTo:
+		return ch.declareReplyQueue(m)
+	}
+	return ch.queue(m.Queue)
 }
 
 func (ch *channel) cancel(m *wire.BasicCancel) error {
@@ -169,7 +188,7 @@ func (c *consumer) announceEnd() {
 // allowance is how many messages the consumer may get now. REQUIRES: the channel's lock.
 func (c *consumer) allowance() int {
 	switch ch := c.channel; {
-	case ch.closed || ch.consumers[c.tag] != c:
+	case ch.closed || ch.consumers[c.tag] != c || ch.shared.left() == 0:
 		return 0
 	case c.noAck:
 		return queues.MaxReceive
@@ -254,7 +273,8 @@ func (c *consumer) deliver(d *queues.Delivery) bool {
 // track returns the tag of a new delivery. REQUIRES: mu.
 func (ch *channel) track(d *queues.Delivery, c *consumer, noAck bool) uint64 {
 	ch.lastTag++
-	if d.Forget(); !noAck {
+	d.Forget()
+	if !noAck {
 		ch.byTag[ch.lastTag] = ch.unsettled.PushBack(&unsettled{d, ch.lastTag, c})
 	}
 	return ch.lastTag

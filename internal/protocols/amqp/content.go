@@ -8,13 +8,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/message"
 )
 
 // propertyEncoded has the properties of a message as its publisher has encoded them, in Base64. Part of the on-disk format.
-const propertyEncoded = queues.OwnPrefix + "AMQP"
+const propertyEncoded = sending.EncodedPrefix + "AMQP"
 
 // maxHeaderText bounds the headers that are stored a second time as ordinary properties. Larger ones are mostly stack traces.
 const maxHeaderText = 1 << 10
@@ -175,7 +176,8 @@ func withDeaths(p wire.Properties, deaths []queues.Death) wire.Properties {
 		if d.Expiration != nil {
 			fields = append(fields, text("original-expiration", strconv.FormatInt(*d.Expiration, 10)))
 		}
-		if entries = append(entries, wire.TableValue(table(fields...))); d.First {
+		entries = append(entries, wire.TableValue(table(fields...)))
+		if d.First {
 			describe("x-first-death-", d)
 		}
 	}

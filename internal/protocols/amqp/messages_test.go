@@ -37,7 +37,7 @@ func TestMessages(t *testing.T) {
 	onOneAndThree(t, map[string]func(*testing.T, conn, conn){
 		"content comes back exactly": contentComesBack, "confirms and returns": confirmsAndReturns, "prefetch": prefetch,
 		"requeues keep the order": requeuesKeepTheOrder, "transactions": transactions, "priorities": priorities, "exchanges": exchanges,
-		"dead letters": deadLetters, "expiry": expiry, "lengths": lengths, "delivery limit": deliveryLimit,
+		"dead letters": deadLetters, "expiry": expiry, "lengths": lengths, "delivery limit": deliveryLimit, "direct replies": directReplies,
 	})
 }
 
@@ -160,7 +160,10 @@ func exchanges(t *testing.T, a, b conn) {
 	further, err := wire.NewArray(wire.StringValue("orders"), wire.StringValue("rest"))
 	require.NoError(t, err)
 	b.publishWith("", "rest", "5", headers("BCC", wire.ArrayValue(further)))
-	for q, want := range map[string]string{"orders": "1 5", "matched": "2", "empty": "3", "rest": "4 5"} {
+	further, err = wire.NewArray(wire.StringValue("order.old"))
+	require.NoError(t, err)
+	b.publishWith("in", "", "cc", headers("CC", wire.ArrayValue(further)))
+	for q, want := range map[string]string{"orders": "1 5 cc", "matched": "2", "empty": "3 cc", "rest": "4 5"} {
 		require.Equal(t, want, b.drain(q), q)
 	}
 	call[*wire.QueueUnbindOK](a, &wire.QueueUnbind{Queue: "empty", Exchange: "in"})
@@ -225,6 +228,11 @@ func lengths(t *testing.T, a, b conn) {
 	a.publish("", "newest", "1 2 3 4 5")
 	require.Equal(t, "4 5", a.drain("newest"))
 	require.Equal(t, "1 2 3", b.drain("dead"))
+	a.publish("", "newest", "6")
+	returned, _ := a.get("newest", false)
+	a.publish("", "newest", "7 8")
+	a.send(&wire.BasicReject{DeliveryTag: returned.DeliveryTag, Requeue: true})
+	require.Equal(t, "7 8", a.drain("newest"))
 
 	a.declare("oldest", "x-max-length", 2, "x-overflow", "reject-publish")
 	call[*wire.ConfirmSelectOK](a, &wire.ConfirmSelect{})
@@ -248,6 +256,25 @@ func deliveryLimit(t *testing.T, a, b conn) {
 	require.Equal(t, []string{"q delivery_limit 1"}, deathsOf(m))
 }
 
+func directReplies(t *testing.T, a, b conn) {
+	const name = "amq.rabbitmq.reply-to"
+	request := property(wire.ReplyTo, wire.StringValue(name))
+	b.declare("rpc")
+	b.consume("rpc", 0)
+	a.publishWith("", "rpc", "early", request)
+	a.refused(wire.PreconditionFailed, nil)
+	a.refused(wire.PreconditionFailed, &wire.BasicConsume{Queue: name})
+	tag := call[*wire.BasicConsumeOK](a, &wire.BasicConsume{Queue: name, NoAck: true}).ConsumerTag
+	a.publishWith("", "rpc", "question", request)
+	_, m := b.expect("question")
+	address := m.Properties.Text(wire.ReplyTo)
+	require.EqualValues(t, 1, b.status(address).ConsumerCount)
+	b.publish("", address, "answer")
+	a.expect("answer")
+	call[*wire.BasicCancelOK](a, &wire.BasicCancel{ConsumerTag: tag})
+	require.False(t, b.exists(address))
+}
+
 func TestOtherProtocolsShareTheMessagesOfAQueue(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -259,7 +286,7 @@ func TestOtherProtocolsShareTheMessagesOfAQueue(t *testing.T) {
 	large := bytes.Repeat([]byte("compressed "), 10_000)
 	producer, err := rocket.Producer()
 	require.NoError(t, err)
-	_, err = producer.Send(t.Context(), &client.Message{Topic: "shop.orders", Tag: "paid", Body: large, Properties: map[string]string{"region": "north"}})
+	_, err = producer.Send(t.Context(), &client.Message{Topic: "shop|orders", Tag: "paid", Body: large, Properties: map[string]string{"region": "north"}})
 	require.NoError(t, err)
 	ok, m := c.get("shop.orders", true)
 	require.Equal(t, "paid", ok.RoutingKey)

@@ -103,7 +103,7 @@ func (o *output) awaitRoom(ctx context.Context) {
 	}
 }
 
-// run writes until stop is closed or a write fails. The bytes in the socket's hands count towards budget.
+// run writes until stop is closed or a write fails. The bytes that are being written count towards budget.
 func (o *output) run(stop <-chan struct{}, budget *memory.Budget) error {
 	defer close(o.ended)
 	for spare := []byte(nil); ; {
@@ -119,7 +119,7 @@ func (o *output) run(stop <-chan struct{}, budget *memory.Budget) error {
 		if err := o.write(frames, budget); err != nil {
 			return err
 		}
-		if spare = frames; cap(frames) > min(maxSpareBytes, 64*max(len(frames), wire.MinFrameMax)) {
+		if spare = frames; cap(spare) > min(maxSpareBytes, 4*max(len(frames), wire.MinFrameMax)) {
 			spare = nil
 		}
 		if written != nil {

@@ -90,12 +90,14 @@ type publication struct {
 
 func (ch *channel) finishMessage() error {
 	in := &ch.incoming
-	if user := in.content.Properties.Get(wire.UserID); in.content.Properties.Has(wire.UserID) {
-		if name, _ := user.Text(); name != ch.conn.user {
-			return refuse(wire.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", name, ch.conn.user)
-		}
+	if name, ok := in.content.Properties.Get(wire.UserID).Text(); ok && name != ch.conn.user {
+		return refuse(wire.PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", name, ch.conn.user)
 	}
-	m, err := messageOf(&in.method, in.content.Properties, in.body)
+	properties, err := ch.withReplyQueue(in.content.Properties)
+	if err != nil {
+		return err
+	}
+	m, err := messageOf(&in.method, properties, in.body)
 	if err != nil {
 		return err
 	}

@@ -72,12 +72,15 @@ func (ch *channel) queueBinding(queue, exchange, key string, args wire.Table) (*
 }
 
 func (ch *channel) declareQueue(m *wire.QueueDeclare) error {
+	if isReplyQueue(m.Queue) {
+		return ch.describeReplyQueue(m)
+	}
 	q, err := ch.findOrCreate(m)
 	if err != nil {
 		return err
 	}
 	ch.lastQueue = q.Name
-	consumers, err := ch.conn.client.Consumers(ch.conn.work, q, !m.Passive)
+	consumers, err := ch.conn.client.Consumers(ch.conn.work, q)
 	if err != nil || m.NoWait {
 		return err
 	}

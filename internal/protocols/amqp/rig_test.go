@@ -159,9 +159,9 @@ func (c conn) status(queue string) *wire.QueueDeclareOK {
 	return call[*wire.QueueDeclareOK](c, &wire.QueueDeclare{Queue: queue, Passive: true})
 }
 
-// exists is false after the server's 404. It also takes a queue of another connection as existing.
+// exists is false after the server's 404. It purges the queue, because a passive declaration would count as a use.
 func (c conn) exists(queue string) bool {
-	_, err := amqptest.Call[*wire.QueueDeclareOK](c.Conn, 1, &wire.QueueDeclare{Queue: queue, Passive: true})
+	_, err := amqptest.Call[*wire.QueuePurgeOK](c.Conn, 1, &wire.QueuePurge{Queue: queue})
 	if err == nil {
 		return true
 	}

@@ -142,9 +142,9 @@ func (s *Service) ready(ctx context.Context, q *Queue) (n int64, _ error) {
 	return n, nil
 }
 
-// Consumers counts the consumers of a queue on all nodes. With touch, the time until the queue expires begins anew.
-func (c *Client) Consumers(ctx context.Context, q *Queue, touch bool) (int, error) {
-	return consumersOp.Call(ctx, c.s.opts.Router, leader.Target{Shard: c.s.opts.Router.Control(), Identity: c.caller.Identity}, statusRequest{q.Topic, touch})
+// Consumers counts the consumers of a queue on all nodes. The time until the queue expires begins anew.
+func (c *Client) Consumers(ctx context.Context, q *Queue) (int, error) {
+	return consumersOp.Call(ctx, c.s.opts.Router, leader.Target{Shard: c.s.opts.Router.Control(), Identity: c.caller.Identity}, q.Topic)
 }
 
 // Purge drops the messages of a queue that wait for a consumer, and counts them.

@@ -126,7 +126,7 @@ func (d *Delivery) leased() popping.Receipt { return d.receipt }
 // Get leases the first message of a queue, or returns nil. rest is the number of messages that still wait.
 func (c *Client) Get(ctx context.Context, q *Queue) (_ *Delivery, rest int64, _ error) {
 	if q.Settings.Expires != nil {
-		if _, err := c.Consumers(ctx, q, true); err != nil {
+		if _, err := c.Consumers(ctx, q); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -282,6 +282,9 @@ func (c *Client) settleQueue(ctx context.Context, outcome Outcome, q *Queue, lis
 			err = session.Release(ctx, receipts...)
 		}
 		if err == nil {
+			if outcome == Requeue && q.Settings.dropsHead() {
+				_ = c.s.trim(ctx, q) // the queue's watcher tries again
+			}
 			return nil
 		}
 		if !IsTemporary(err) || !period.Sleep(ctx, retryPause) {

@@ -51,7 +51,8 @@ func (d *Delivery) dead(reason Reason, now int64) *Message {
 	death := Death{d.Queue.Name, reason, 0, now, m.Exchange, m.RoutingKey, m.Expiration, len(m.Deaths) == 0}
 	earlier := slices.Clone(m.Deaths)
 	if i := slices.IndexFunc(earlier, func(e Death) bool { return e.Queue == death.Queue && e.Reason == reason }); i >= 0 {
-		death, earlier = earlier[i], slices.Delete(earlier, i, i+1)
+		death = earlier[i]
+		earlier = slices.Delete(earlier, i, i+1)
 	} else if len(earlier) == maxDeaths {
 		earlier = slices.Delete(earlier, maxDeaths-2, maxDeaths-1)
 	}

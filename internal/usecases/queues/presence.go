@@ -46,7 +46,8 @@ func (s *Service) release(ctx context.Context, key useKey) {
 	p.lock <- struct{}{}
 	defer func() { <-p.lock }()
 	now := use{Key: key, Count: p.uses[key].Count - 1}
-	if p.uses[key] = now; now.Count <= 0 {
+	p.uses[key] = now
+	if now.Count <= 0 {
 		delete(p.uses, key)
 	}
 	if !p.outdated { // else many connections would wait in turn for a leader that is missing

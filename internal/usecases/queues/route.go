@@ -24,10 +24,11 @@ const (
 
 // destination is a topic to which a message is routed.
 type destination struct {
-	topic []byte
-	queue *Queue // nil: it is a plain topic
-	route *gateway.Route
-	err   error // why it takes no messages
+	topic  []byte
+	queue  *Queue // nil: it is a plain topic
+	route  *gateway.Route
+	levels int32 // of priority; 0: it has none
+	err    error // why it takes no messages
 }
 
 // routedCopy is a message on its way to one destination.
@@ -86,46 +87,40 @@ func (r *router) exchange(name string) (*graph.Exchange, error) {
 func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error) {
 	r.refresh()
 	properties := m.appendProperties(make([]byte, 0, len(m.Properties)+len(m.RoutingKey)+addedPropertyBytes))
-	var seen map[*destination]bool
-	if len(m.FurtherKeys) > 0 {
-		seen = map[*destination]bool{}
+	if m.Exchange == "" {
+		return r.copiesByName(m, properties), nil
 	}
-	add := func(to *destination, path *graph.Path) {
-		if to != nil && !seen[to] {
-			list = append(list, r.newCopy(m, properties, to, path))
-		}
-		if seen != nil {
-			seen[to] = true
-		}
+	e, err := r.exchange(m.Exchange)
+	if err != nil {
+		return nil, err
 	}
-	for i := -1; i < len(m.FurtherKeys) && len(list) <= routing.MaxFanOut; i++ {
-		key := m.RoutingKey
-		if i >= 0 {
-			key = m.FurtherKeys[i]
-		}
-		if m.Exchange == "" {
-			add(r.named(key), nil)
-			continue
-		}
-		e, err := r.exchange(m.Exchange)
-		if err != nil {
-			return nil, err
-		}
-		if byClient && e.Declaration.Internal {
-			return nil, refusal.New(refusal.NoPermission, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, r.host)
-		}
-		for _, match := range r.walk.FromExchange(e.Name, &graph.Message{Tag: []byte(key), Properties: properties}) {
-			if b := match.Path.Binding; match.Path.Stop == nil {
-				if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
-					add(to, match.Path)
-				}
-			}
-		}
+	if byClient && e.Declaration.Internal {
+		return nil, refusal.New(refusal.NoPermission, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, r.host)
 	}
-	if len(list) > routing.MaxFanOut {
-		return nil, refusal.New(refusal.InvalidParameter, "the message would have more than %d copies, which is the limit", routing.MaxFanOut)
+	matches := r.walk.FromExchange(e.Name, &graph.Message{Tag: []byte(m.RoutingKey), FurtherTags: m.FurtherKeys, Properties: properties})
+	if len(matches) > routing.MaxFanOut {
+		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", len(matches), routing.MaxFanOut)
+	}
+	for _, match := range matches {
+		b := match.Path.Binding
+		if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
+			list = append(list, r.newCopy(m, properties, to, match.Path))
+		}
 	}
 	return list, nil
+}
+
+// copiesByName routes a message of the default exchange.
+func (r *router) copiesByName(m *Message, properties []byte) (list []*routedCopy) {
+	if to := r.named(m.RoutingKey); to != nil {
+		list = append(list, r.newCopy(m, properties, to, nil))
+	}
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(m.FurtherKeys))) {
+		if to := r.named(key); to != nil && key != m.RoutingKey {
+			list = append(list, r.newCopy(m, properties, to, nil))
+		}
+	}
+	return list
 }
 
 // named finds the destination of a routing key in the default exchange.
@@ -148,6 +143,9 @@ func (r *router) destination(topic string) *destination {
 	if t, exists := r.s.control.CatalogTopic(topic); exists && !inTransition && !r.s.opts.Manage.SystemTopics()(topic) {
 		to = &destination{topic: []byte(topic), queue: r.s.queue(topic)}
 		to.route, to.err = r.s.session.RouteTo(t)
+		if own := t.Any(); sending.RequiredType(&own) == sending.TypePriority {
+			to.levels = own.WriteQueues
+		}
 	}
 	r.byTopic[topic] = to
 	return to
@@ -157,12 +155,15 @@ func (r *router) newCopy(m *Message, properties []byte, to *destination, path *g
 	c := &routedCopy{to: to, path: path}
 	c.request = sending.Request{Topic: to.topic, MaxReconsume: -1, SysFlag: m.SysFlag, Properties: properties, Body: m.Body}
 	c.Request, c.Err = &c.request, to.err
+	if path != nil && path.Stop != nil { // nothing keeps the message for later, so its publisher has to know
+		c.Err = refusal.New(refusal.NoPermission, "%v", path.Stop)
+	}
 	if c.Err != nil {
 		return c
 	}
 	want := gateway.Queue{ID: -1}
-	if t := to.route.Topic.Any(); sending.RequiredType(&t) == sending.TypePriority {
-		want.ID = min(int32(m.Priority), t.WriteQueues-1)
+	if to.levels > 0 {
+		want.ID = min(int32(m.Priority), to.levels-1)
 		if r.s.control.Config().CheckTypes || path != nil { // without the property, messages can share a batch
 			c.request.Properties = message.AppendProperty(slices.Clip(c.request.Properties), message.PropertyPriority, strconv.Itoa(int(want.ID)))
 		}

@@ -160,7 +160,7 @@ func (s *Service) watch(ctx context.Context, q *Queue) {
 			pause = 0
 			continue
 		}
-		switch wait, err := s.watchOnce(ctx, q); {
+		switch wait, err := s.watchOnce(ctx, q, shards); {
 		case err == nil:
 			pause = min(max(wait, minWatchPause), maxWatchPause)
 		case ctx.Err() == nil && s.exists(q) && !IsTemporary(err):
@@ -170,18 +170,18 @@ func (s *Service) watch(ctx context.Context, q *Queue) {
 }
 
 // watchOnce trims a queue, and returns the time until its first message expires. If the queue is empty, it waits for a message.
-func (s *Service) watchOnce(ctx context.Context, q *Queue) (time.Duration, error) {
+func (s *Service) watchOnce(ctx context.Context, q *Queue, shards []string) (time.Duration, error) {
 	head, err := s.trimHere(ctx, q)
 	switch {
 	case err != nil:
 		return 0, err
-	case head != nil && head.expires == math.MaxInt64:
+	case head == nil && len(shards) > 1, head != nil && head.expires == math.MaxInt64:
 		return maxWatchPause, nil
 	case head != nil:
 		return milliseconds(head.expires - s.now()), nil
 	}
 	r := popRequest(q, 1)
 	r.Only, r.Wait = popping.Ask, pollTime
-	_, err = s.session.Receive(ctx, "", r)
+	_, err = s.session.ReceiveFrom(ctx, shards[0], r)
 	return 0, err
 }

@@ -33,15 +33,10 @@ type report struct {
 	Uses     []use
 }
 
-type statusRequest struct {
-	Topic string
-	Touch bool // the queue counts as used now
-}
-
 var (
 	// reportOp returns false if the leader needs a complete report first.
 	reportOp    = leader.Op[report, bool]{Name: "report-queue-uses", Repeatable: true}
-	consumersOp = leader.Op[statusRequest, int]{Name: "count-queue-consumers", Repeatable: true}
+	consumersOp = leader.Op[string, int]{Name: "count-queue-consumers", Repeatable: true}
 )
 
 func (s *Service) handleUsage() {
@@ -55,14 +50,12 @@ func (s *Service) handleUsage() {
 		})
 		return known, err
 	})
-	leader.Handle(s.opts.Router, consumersOp, func(_ context.Context, _ leader.Shard, r statusRequest) (int, error) {
-		q, term := s.queue(r.Topic), s.control.Leader().Term
+	leader.Handle(s.opts.Router, consumersOp, func(_ context.Context, _ leader.Shard, topic string) (int, error) {
+		q, term := s.queue(topic), s.control.Leader().Term
 		if q == nil {
 			return 0, nil
 		}
-		if r.Touch {
-			s.usage.touch(term, q)
-		}
+		s.usage.touch(term, q)
 		return s.usage.consumers(term, q), nil
 	})
 }

@@ -78,6 +78,7 @@ func CheckExchange(e *graph.Exchange) error {
 
 // CreateExchange makes an exchange, unless an equal one exists.
 func (s *Service) CreateExchange(ctx context.Context, c *broker.Caller, e graph.Exchange) (Exchange, error) {
+	e.Declaration = graph.Declaration{} // only a client's own declaration counts
 	if err := cmp.Or(s.manage.Admit(c, admission.Create, admission.Exchange.Named(e.Name)), CheckExchange(&e)); err != nil {
 		return Exchange{}, err
 	}

@@ -22,12 +22,14 @@ const (
 type Message struct {
 	Tag        []byte // the routing key
 	Properties []byte
+	// FurtherTags are further routing keys, which only exchanges look at.
+	FurtherTags []string
 }
 
 // MessageOf returns the message that has some properties.
 func MessageOf(properties []byte) Message {
 	tag, _ := message.Property(properties, message.PropertyTags)
-	return Message{tag, properties}
+	return Message{Tag: tag, Properties: properties}
 }
 
 // condition is the compiled filter of a binding whose source is a topic.

@@ -134,16 +134,22 @@ func (w *Walk) exchange(n *node, by *Path) {
 			}
 		}
 	}
-	switch n.exchange.Type {
-	case Direct:
-		followAll(n.out[string(w.message.Tag)])
-	case Topic:
-		if len(w.message.Tag) == 0 {
-			followAll(n.out[""])
+	followKey := func(key []byte) {
+		if n.exchange.Type == Direct || len(key) == 0 { // the trie has no empty pattern
+			followAll(n.out[string(key)])
 		}
-		var few [8]*trie // the next exchange uses the matcher again
-		for _, end := range append(few[:0], w.patterns.match(&n.patterns, w.message.Tag)...) {
-			followAll(n.out[end.pattern])
+		if n.exchange.Type == Topic {
+			var few [8]*trie // the next exchange uses the matcher again
+			for _, end := range append(few[:0], w.patterns.match(&n.patterns, key)...) {
+				followAll(n.out[end.pattern])
+			}
+		}
+	}
+	switch n.exchange.Type {
+	case Direct, Topic:
+		followKey(w.message.Tag)
+		for _, key := range w.message.FurtherTags {
+			followKey([]byte(key))
 		}
 	case Fanout, Headers:
 		followAll(n.out[""])
