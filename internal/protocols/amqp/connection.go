@@ -124,7 +124,10 @@ func (c *connection) readFrame() (frontend.Frame, wire.Frame, error) {
 	var tooLarge error
 	raw, err := c.ReadFrame(frontend.Framing{HeadBytes: wire.FrameHeadBytes, Measure: func(head []byte) (size frontend.FrameSize, _ error) {
 		size.Bytes, tooLarge = wire.MeasureFrame(head, c.frameMax)
-		size.Memory = frameCopies * int64(size.Bytes)
+		size.Memory = int64(size.Bytes)
+		if wire.FrameType(head[0]) != wire.FrameBody { // the header has reserved the copies of a body, and its frames must not wait for that memory
+			size.Memory *= frameCopies
+		}
 		return size, tooLarge
 	}})
 	if tooLarge != nil {
