@@ -66,7 +66,9 @@ func (c *Client) session() *gateway.Session {
 // Queue finds a queue that the client may use.
 func (c *Client) Queue(name string) (*Queue, error) {
 	topic := TopicOf(c.host, name)
-	if r := admission.Topic.Named(topic); !c.s.opts.Manage.Permits(c.caller, admission.Send, r) && !c.s.opts.Manage.Permits(c.caller, admission.Create, r) {
+	r := admission.Topic.Named(topic)
+	permits := func(action admission.Action) bool { return c.s.opts.Manage.Permits(c.caller, action, r) }
+	if !permits(admission.Send) && !permits(admission.Create) && !permits(admission.Delete) {
 		if err := c.s.opts.Manage.Admit(c.caller, admission.Consume, r); err != nil {
 			return nil, err
 		}
@@ -163,6 +165,11 @@ func (c *Client) Purge(ctx context.Context, q *Queue) (n int64, _ error) {
 // DeleteQueue deletes a queue with its messages and bindings, and counts the messages that have waited. Of an adopted topic, only the
 // queue's group gives up its messages.
 func (c *Client) DeleteQueue(ctx context.Context, q *Queue, ifUnused, ifEmpty bool) (int64, error) {
+	if q.Adopted { // the purge must not be refused after the queue is gone
+		if err := c.s.opts.Manage.Admit(c.caller, admission.Consume, admission.Consumption(q.Topic, q.Topic)); err != nil {
+			return 0, err
+		}
+	}
 	n, err := c.Ready(ctx, q)
 	if err == nil && ifEmpty && n > 0 {
 		err = refusal.New(refusal.Conflict, "queue '%s' in vhost '%s' not empty", q.Name, q.Host)
