@@ -101,11 +101,17 @@ func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error)
 	if len(matches) > routing.MaxFanOut {
 		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", len(matches), routing.MaxFanOut)
 	}
+	var stopped error
 	for _, match := range matches {
 		b := match.Path.Binding
-		if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
+		if match.Path.Stop != nil {
+			stopped = match.Path.Stop
+		} else if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
 			list = append(list, r.newCopy(m, properties, to, match.Path))
 		}
+	}
+	if len(list) == 0 && stopped != nil { // the message would be confirmed, and be nowhere
+		return nil, refusal.New(refusal.NoPermission, "%v", stopped)
 	}
 	return list, nil
 }
@@ -155,9 +161,6 @@ func (r *router) newCopy(m *Message, properties []byte, to *destination, path *g
 	c := &routedCopy{to: to, path: path}
 	c.request = sending.Request{Topic: to.topic, MaxReconsume: -1, SysFlag: m.SysFlag, Properties: properties, Body: m.Body}
 	c.Request, c.Err = &c.request, to.err
-	if path != nil && path.Stop != nil { // nothing keeps the message for later, so its publisher has to know
-		c.Err = refusal.New(refusal.NoPermission, "%v", path.Stop)
-	}
 	if c.Err != nil {
 		return c
 	}
