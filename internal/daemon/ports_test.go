@@ -12,6 +12,7 @@ func TestExternalPortsAreChecked(t *testing.T) {
 		"external-ports=nameserver=19876,kafka=19092 advertise=h kafka-port=9092": "",
 		"external-ports=nameserver=19876":                                         "advertise, which is not set",
 		"external-ports=kafka=19092 advertise=h":                                  "kafka-port is off",
+		"external-ports=amqp=15672 advertise=h":                                   "amqp-port is off",
 		"external-ports=nameserver=8080 advertise=h":                              "8080 is the port of the listener http too",
 		"external-ports=nameserver=1,http=1 advertise=h":                          "1 is the port of the listener http-external too",
 		"external-ports=19876 advertise=h":                                        "expected is listener=port",

@@ -19,6 +19,7 @@ const timeout = time.Minute
 type Options struct {
 	User, Secret, Host, Product string
 	Heartbeat                   uint16
+	Mechanism                   string // instead of PLAIN
 }
 
 // Message is a method from the server, with its content if it has one.
@@ -65,7 +66,7 @@ func (c *Conn) Open(o Options) error {
 		return err
 	}
 	credentials := "\x00" + cmp.Or(o.User, "guest") + "\x00" + cmp.Or(o.Secret, "guest")
-	tune, err := Call[*wire.ConnectionTune](c, 0, &wire.ConnectionStartOK{ClientProperties: properties, Mechanism: "PLAIN", Response: credentials})
+	tune, err := Call[*wire.ConnectionTune](c, 0, &wire.ConnectionStartOK{ClientProperties: properties, Mechanism: cmp.Or(o.Mechanism, "PLAIN"), Response: credentials})
 	if err == nil {
 		err = c.Send(0, &wire.ConnectionTuneOK{ChannelMax: tune.ChannelMax, FrameMax: tune.FrameMax, Heartbeat: o.Heartbeat})
 	}

@@ -29,7 +29,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/testing/toy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -70,6 +72,10 @@ var rows = map[string]row{
 	admission.Kafka: {
 		admission.Kafka, "kafka", kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1), []byte("\x05\x00\x00\x00\x00\x00"),
 		func(_ *testing.T, dial dialer, secret string) client { return &kafkaClient{dial: dial, secret: secret} },
+	},
+	admission.AMQP: {
+		admission.AMQP, "amqp", []byte(wire.ProtocolHeader), []byte(wire.ProtocolHeader + "\x01\x00\x00\x10\x00\x00\x00"),
+		func(_ *testing.T, dial dialer, secret string) client { return &amqpClient{dial: dial, secret: secret} },
 	},
 	admission.HTTP: {admission.HTTP, "broker", []byte("GET /healthz HTTP/1.1\r\n"), []byte("GET /healthz HTTP/1.1\r\nX: "), connectHTTP},
 	toy.Protocol.Name: {
@@ -263,6 +269,67 @@ func (c *kafkaClient) amplify() func() error {
 		}
 		return err
 	}
+}
+
+type amqpClient struct {
+	dial   dialer
+	secret string
+	conn   *amqptest.Conn
+}
+
+func (c *amqpClient) open() error {
+	if c.conn != nil {
+		return nil
+	}
+	raw, err := c.dial()
+	if err != nil {
+		return err
+	}
+	c.conn = amqptest.NewConn(raw)
+	if err = c.conn.Open(amqptest.Options{User: user, Secret: c.secret}); err == nil {
+		_, err = amqptest.Call[*wire.ConfirmSelectOK](c.conn, 1, &wire.ConfirmSelect{})
+	}
+	return err
+}
+
+func (c *amqpClient) publish(p wire.Properties, body []byte) error {
+	err := c.open()
+	if err == nil {
+		err = c.conn.Publish(1, &wire.BasicPublish{RoutingKey: topic, Mandatory: true}, p, body)
+	}
+	if err != nil {
+		return err
+	}
+	answer, err := c.conn.Next(1, wire.IDBasicAck, wire.IDBasicNack, wire.IDBasicReturn)
+	if err == nil && answer.Method.ID() != wire.IDBasicAck {
+		err = fmt.Errorf("the answer is %v", answer.Method.ID())
+	}
+	return err
+}
+
+func (c *amqpClient) send(body []byte) error { return c.publish(wire.Properties{}, body) }
+
+// receive has only as much padding as fits a frame.
+func (c *amqpClient) receive(padding int) error {
+	arguments, err := wire.NewTable(wire.Field{Name: "padding", Value: wire.BytesValue(make([]byte, min(padding, wire.DefaultFrameMax-1024)))})
+	if err == nil {
+		err = c.open()
+	}
+	if err == nil {
+		_, err = amqptest.Call[*wire.QueueDeclareOK](c.conn, 1, &wire.QueueDeclare{Queue: topic, Durable: true})
+	}
+	if err == nil {
+		_, err = amqptest.Call[*wire.BasicDeliver](c.conn, 1, &wire.BasicConsume{Queue: topic, Arguments: arguments})
+	}
+	return err
+}
+
+// amplify has a message whose header CC names its queue a thousand times.
+func (c *amqpClient) amplify() func() error {
+	keys, _ := wire.NewArray(slices.Repeat([]wire.Value{wire.StringValue(topic)}, 1000)...) // they are valid
+	p, _ := wire.Properties{}.WithHeader("CC", wire.ArrayValue(keys))                       // likewise
+	body := make([]byte, 1<<20)
+	return func() error { return c.publish(p, body) }
 }
 
 type httpClient struct {
