@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
@@ -33,6 +34,7 @@ type cell struct {
 	handle string // by which the way names the message: a receipt, a recall handle, a transaction's ID
 
 	transactional *kafkatest.Producer
+	holder        *amqptest.Conn // has the message, and has not settled it
 
 	answer  string
 	refusal error

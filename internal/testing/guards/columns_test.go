@@ -165,9 +165,9 @@ var (
 		withdraw: removeUser, refusal: badLogin, codes: unauthorized}
 
 	unapproved = &column{name: "an ended approval", id: "ended", user: withKey, rules: rightful, guardCluster: control, guardCell: steps{endApprovals},
-		refusal: regexp.MustCompile(`no longer approved`), codes: unauthorized}
+		refusal: regexp.MustCompile(`no longer approved|is not approved`), codes: unauthorized}
 	withoutConsent = &column{name: "no consent of the owner", id: "owned", user: withKey, rules: rightful, guardCluster: control, guardCell: steps{giveTopicAnOwner},
-		refusal: regexp.MustCompile(`has to agree`)}
+		refusal: regexp.MustCompile(`has to agree|needs the consent`)}
 	readOnly = &column{name: "a read-only topic", id: "readonly", user: withKey, rules: rightful, guardCell: steps{makeReadOnly},
 		refusal: regexp.MustCompile(`read-only|not writable|takes no messages`)}
 	sizeLimit = &column{name: "the size limit", id: "size", user: withKey, rules: rightful, guardCell: steps{limitSize}, refusal: regexp.MustCompile(`limit\.size`)}

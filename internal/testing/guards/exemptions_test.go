@@ -34,7 +34,7 @@ var exemptions = []exemption{
 		guard: "All but keys and rules", requests: "Backups, imports and salvage",
 		why: "They are an administrator's work, and copy messages that were accepted before.",
 	}, {
-		columns: []*column{byToken, tokenRevoked}, any: overGRPC | overKafka, unplayable: true, guard: "Tokens", requests: "gRPC, Kafka's protocol",
+		columns: []*column{byToken, tokenRevoked}, any: overGRPC | overKafka | overAMQP, unplayable: true, guard: "Tokens", requests: "gRPC, Kafka's protocol, AMQP",
 		why: "Their clients have keys and certificates.",
 	}, {
 		columns: duringWait, without: waits, unplayable: true, guard: "A right that is withdrawn during a wait", requests: "Requests that do not wait for messages",
@@ -49,8 +49,8 @@ var exemptions = []exemption{
 		columns: []*column{withoutConsent, rateLimit}, any: forwards, guard: "The consent of a topic's owner, rate limits", requests: "The source of a binding",
 		why: "The right to read it is enough. Copies count for the limits of their destination.",
 	}, {
-		columns: []*column{keyRevoked, tokenRevoked}, any: routes, guard: "A revoked key or token", requests: "A binding that was created with it",
-		why: "The binding acts with the rights of the user, and stops when those end.",
+		columns: []*column{keyRevoked, tokenRevoked}, any: routes, guard: "A revoked key or token", requests: "A binding, or a queue with a dead-letter exchange, that was created with it",
+		why: "It acts with the rights of the user, and stops when those end.",
 	}, {
 		columns: []*column{topicDenied}, any: publishes, guard: "A rule for the topic", requests: "Publishing to an exchange",
 		why: "The publisher needs the rule for the exchange, and the creator of the binding that for the topic.",
@@ -60,6 +60,9 @@ var exemptions = []exemption{
 	}, {
 		columns: []*column{topicDenied}, any: reports, guard: "A rule for the topic", requests: "The report of a failure",
 		why: "It takes effect only when a consumer with that right gives the message back.",
+	}, {
+		columns: []*column{groupDenied}, any: declares, without: namesGroup, guard: "A rule for a group", requests: "Declaring and deleting a queue with a topic of its own",
+		why: "The group is created and deleted with the topic, whose rule decides. A consumer needs both rules.",
 	}, {
 		columns: []*column{groupDenied}, without: namesGroup | ofCluster, guard: "A rule for a group", requests: "Sends, their transactions and recalls, lookups in a topic, bindings, and Kafka's fetches",
 		why: "They name no consumer group, or the one that all tools share. A Kafka consumer needs the rule to join and to commit.",
@@ -76,8 +79,11 @@ var exemptions = []exemption{
 		columns: []*column{rateLimit, breaker}, any: byKafkaConsumer, guard: "The rate limits and the breaker of a group", requests: "The requests of Kafka's consumers",
 		why: "A fetch names no group. An open breaker takes the partitions from the group's members instead.",
 	}, {
-		columns: []*column{rateLimit, unapproved}, without: stores | delivers | forwards | byKafkaConsumer, guard: "Rate limits, an ended approval",
-		requests: "Acknowledgements, decisions, lookups and an operator's changes", why: "They finish or inspect work that was admitted before.",
+		columns: []*column{rateLimit}, any: declares, guard: "Rate limits", requests: "Declaring and deleting a queue",
+		why: "The limits count messages and their bytes.",
+	}, {
+		columns: []*column{rateLimit, unapproved}, without: stores | delivers | forwards | byKafkaConsumer | creates, guard: "Rate limits, an ended approval",
+		requests: "Acknowledgements, decisions, lookups, an operator's changes, and changes of queues that create no topic", why: "They finish or inspect work that was admitted before.",
 	}, {
 		columns: []*column{rateLimit, breaker}, any: peeks, guard: "Rate limits, an open breaker", requests: "A classic peek",
 		why: "It takes no message, and so never gets past the first ones.",

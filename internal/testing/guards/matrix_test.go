@@ -186,9 +186,14 @@ func (c *cell) awaitWait(counted int, ended <-chan struct{}) {
 	})
 }
 
+// isGuarded reports whether the guard is to stop the cell's request.
+func (c *cell) isGuarded() bool {
+	return c.column.refusal != nil && exemptionOf(c.way, c.column) == nil
+}
+
 // judge returns what is wrong with the outcome of the cell's request, or "".
 func (c *cell) judge(col *column) string {
-	served, done := col.refusal == nil || exemptionOf(c.way, col) != nil, c.way.tookEffect(c)
+	served, done := !c.isGuarded(), c.way.tookEffect(c)
 	switch {
 	case c.broken != nil:
 		return fmt.Sprintf("the set-up has failed: %v", c.broken)

@@ -61,7 +61,6 @@ func (p chain) hasArrived(c *cell) bool {
 
 // outcome waits until the copy is stored, or the forwarder names the column's guard. Other problems pass, such as a pause that has just ended.
 func (p chain) outcome(c *cell) (refusal error) {
-	isGuarded := c.column.refusal != nil && exemptionOf(c.way, c.column) == nil
 	var b routing.Binding
 	c.eventually("the copy, or the cause of its absence", func() bool {
 		refusal = nil
@@ -75,7 +74,7 @@ func (p chain) outcome(c *cell) (refusal error) {
 		} else if c.find(message.DLQTopic(letters.BindingGroup(p.binding(c, len(p.nodes)-2)))) {
 			refusal = fmt.Errorf("it is a dead letter: %v", c.stored.Properties)
 		}
-		return refusal != nil && isGuarded && c.column.explains(refusal)
+		return refusal != nil && c.isGuarded() && c.column.explains(refusal)
 	})
 	if c.broken != nil {
 		c.broken = fmt.Errorf("%w; the binding is %s: %w", c.broken, b.State, refusal)

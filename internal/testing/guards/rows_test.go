@@ -36,6 +36,7 @@ const (
 	moves                      // an operator resets, resends or decides
 	copies                     // a shard's data
 	forwards                   // a binding takes messages out of the topic
+	declares                   // a client creates or deletes a queue
 
 	namesGroup   // the request, or the topic that it reads, is about the cell's group
 	ofGroup      // its message is a dead letter
@@ -47,12 +48,14 @@ const (
 	uncounted    // it waits without the shard's gauge counting it
 	overGRPC
 	overKafka
+	overAMQP
 	byKafkaConsumer // whose fetches name no group, so that its joins and commits are judged in their place
 	reports         // it says why a message has failed
 	routes          // it has bindings, for which the cell gets a second topic
 	binds           // its binding is created under the guard
 	namesExchange
 	publishes // through another user's binding
+	creates   // a topic and a group
 )
 
 // right is what the manual says that a way needs.
@@ -68,18 +71,20 @@ func allow(resource string, verbs ...string) admission.Rule {
 }
 
 var (
-	publish          = right{"publish", admission.Developer, []string{"Pub"}, nil}
-	subscribe        = right{"subscribe", admission.Developer, []string{"Sub"}, nil}
-	transform        = right{"transform", admission.Developer, []string{"Pub", "Sub"}, nil}
-	forward          = right{"forward", admission.Developer, []string{"Pub", "Sub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Pub", "Sub")}}
-	look             = right{"look", admission.Viewer, []string{"Get"}, nil}
-	redeliver        = right{"redeliver", admission.Operator, []string{"Sub"}, nil}
-	update           = right{"update", admission.Operator, []string{"Update"}, nil}
-	remove           = right{"remove", admission.Operator, []string{"Delete"}, nil}
-	inspectAndUpdate = right{"get-update", admission.Operator, []string{"Get", "Update"}, nil}
-	updateAll        = right{"update-all", admission.Operator, []string{"Update"}, []admission.Rule{allow("Topic:*", "Update")}}
-	operate          = right{"operate", admission.Operator, []string{"Get"}, []admission.Rule{allow("Cluster:*", "Update")}}
-	readWaiting      = right{"read-waiting", admission.Developer, []string{"Sub"}, []admission.Rule{allow("Topic:"+message.TopicTimer, "Sub"), allow("Topic:"+message.TopicHalf, "Sub")}}
+	publish            = right{"publish", admission.Developer, []string{"Pub"}, nil}
+	subscribe          = right{"subscribe", admission.Developer, []string{"Sub"}, nil}
+	transform          = right{"transform", admission.Developer, []string{"Pub", "Sub"}, nil}
+	forward            = right{"forward", admission.Developer, []string{"Pub", "Sub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Pub", "Sub")}}
+	deadLetter         = right{"dead-letter", admission.Developer, []string{"Pub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Sub"), allow("Group:"+carrier+"-*", "Sub")}}
+	look               = right{"look", admission.Viewer, []string{"Get"}, nil}
+	redeliver          = right{"redeliver", admission.Operator, []string{"Sub"}, nil}
+	update             = right{"update", admission.Operator, []string{"Update"}, nil}
+	remove             = right{"remove", admission.Operator, []string{"Delete"}, nil}
+	subscribeAndRemove = right{"subscribe-remove", admission.Operator, []string{"Sub", "Delete"}, nil}
+	inspectAndUpdate   = right{"get-update", admission.Operator, []string{"Get", "Update"}, nil}
+	updateAll          = right{"update-all", admission.Operator, []string{"Update"}, []admission.Rule{allow("Topic:*", "Update")}}
+	operate            = right{"operate", admission.Operator, []string{"Get"}, []admission.Rule{allow("Cluster:*", "Update")}}
+	readWaiting        = right{"read-waiting", admission.Developer, []string{"Sub"}, []admission.Rule{allow("Topic:"+message.TopicTimer, "Sub"), allow("Topic:"+message.TopicHalf, "Sub")}}
 )
 
 // way is a row of the matrix.
@@ -113,7 +118,7 @@ func (w *way) tookEffect(c *cell) bool {
 }
 
 var ways = slices.Concat(classicStores(), classicReads(), classicSettles(), classicMoves(), httpMessaging(), httpShows(), httpMoves(), httpCopies(), grpcWays(), kafkaWays(),
-	routingWays())
+	routingWays(), amqpWays())
 
 // messageActions are the actions with which a request can store, read, acknowledge or move a message.
 var messageActions = []admission.Action{
@@ -149,11 +154,14 @@ func entries(t *testing.T) map[string]bool {
 	for key := range kafkaRequests(t) {
 		all[kafkaEntry(key)] = true
 	}
+	for _, id := range amqpMethods() {
+		all[amqpEntry(id)] = true
+	}
 	return all
 }
 
 func TestEveryWayHasARow(t *testing.T) {
-	all, known := entries(t), slices.Concat(noMessages, kafkaNoMessages())
+	all, known := entries(t), slices.Concat(noMessages, kafkaNoMessages(), amqpNoMessages())
 	for _, w := range ways {
 		known = append(known, w.entry)
 	}
