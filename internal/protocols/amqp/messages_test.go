@@ -295,10 +295,10 @@ func TestOtherProtocolsShareTheMessagesOfAQueue(t *testing.T) {
 
 	c.publishWith("", "shop.orders", "by-amqp", headers("region", "south", "items", 3))
 	c.status("shop.orders")
-	var got struct{ Messages []messaging.Delivery }
+	var got struct{ Items []messaging.Delivery }
 	require.NoError(t, r.api(http.MethodPost, "/topics/shop.orders/receive?group=audit&max=2", nil, &got))
-	require.Len(t, got.Messages, 2)
-	require.Subset(t, got.Messages[1].Properties, map[string]string{"region": "south", "items": "3"})
+	require.Len(t, got.Items, 2)
+	require.Subset(t, got.Items[1].Properties, map[string]string{"region": "south", "items": "3"})
 }
 
 func TestCeleryChangesThePrefetchOfRunningConsumers(t *testing.T) {
@@ -326,7 +326,8 @@ func BenchmarkPublishAndConsume(b *testing.B) {
 		if i%batch == 0 {
 			require.NoError(b, publisher.SendBytes(frames))
 		}
-		if d, _ := await[*wire.BasicDeliver](consumer); i%batch == 0 {
+		d, _ := await[*wire.BasicDeliver](consumer)
+		if i%batch == 0 {
 			consumer.send(&wire.BasicAck{DeliveryTag: d.DeliveryTag, Multiple: true})
 		}
 	}
