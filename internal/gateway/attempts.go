@@ -117,7 +117,7 @@ func (s *Session) repeat(ctx context.Context, r *popping.Request, earlier []brok
 	if r.Renew { // the session of the first request may have ended, and the lease be nearly over
 		_ = s.renew(ctx, shard, receipts, time.Duration(r.Invisible)*time.Millisecond, "") // the next round tries again
 	}
-	records, err := call(ctx, s, rereadOp, shard, receipts)
+	records, err := s.Reread(ctx, shard, receipts)
 	for i := range min(len(records), len(earlier)) {
 		d := earlier[i]
 		if records[i] != nil {

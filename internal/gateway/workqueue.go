@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/message"
 )
 
 var (
@@ -32,6 +33,11 @@ func (g *Gateway) handleWorkQueues() {
 // Requeue is [Session.Release], but the deliveries count as attempts.
 func (s *Session) Requeue(ctx context.Context, receipts ...popping.Receipt) error {
 	return s.giveBack(ctx, requeueOp, receipts)
+}
+
+// Reread returns the records of leased messages of one shard, with nil for each whose lease has ended.
+func (s *Session) Reread(ctx context.Context, shard string, receipts []popping.Receipt) ([]*message.Record, error) {
+	return call(ctx, s, rereadOp, shard, receipts)
 }
 
 // Depth is [popping.Service.Depth] at a shard.

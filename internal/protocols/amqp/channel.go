@@ -68,9 +68,10 @@ func (ch *channel) handle(m wire.Method) error {
 	switch id := m.ID(); {
 	case ch.isClosed():
 		ch.end()
-		if id == wire.IDChannelClose {
+		if id == wire.IDChannelClose { // both sides have closed it at once, and the client's answer is still to come
 			ch.conn.out.method(ch.number, &wire.ChannelCloseOK{})
-		} else if id == wire.IDChannelCloseOK {
+		}
+		if id == wire.IDChannelCloseOK {
 			delete(ch.conn.channels, ch.number)
 		}
 		return nil

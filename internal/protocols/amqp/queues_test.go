@@ -3,6 +3,7 @@ package amqp_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -207,7 +208,7 @@ func TestWrongFramesEndOnlyTheirConnection(t *testing.T) {
 	publish, err := (&wire.BasicPublish{RoutingKey: "q"}).Append(nil, 1)
 	require.NoError(t, err)
 	header := func(size uint64) []byte {
-		return wire.AppendContentHeader(publish[:len(publish):len(publish)], 1, wire.ContentHeader{BodySize: size})
+		return wire.AppendContentHeader(slices.Clip(publish), 1, wire.ContentHeader{BodySize: size})
 	}
 	for name, c := range map[string]struct {
 		frames []byte

@@ -18,10 +18,10 @@ func (s *Service) runLifetimes(ctx context.Context) {
 	for period.Sleep(ctx, reviewPause) {
 		l := s.control.Leader()
 		var due <-chan time.Time
-		if l.Here {
-			if next, ok := s.reviewDue(ctx, l.Term); ok {
-				due = time.After(time.Until(next))
-			}
+		if !l.Here {
+			s.usage.clear()
+		} else if next, ok := s.reviewDue(ctx, l.Term); ok {
+			due = time.After(time.Until(next))
 		}
 		select {
 		case <-due:

@@ -44,8 +44,8 @@ type Service struct {
 // New creates the service, and adds its operations to the router.
 func New(o Options) *Service {
 	s := &Service{opts: o, control: o.Router.Catalog(), session: o.Gateway.Open(admission.ServerIdentity(), nil), changing: make(chan struct{}, 1)}
-	s.usage.wake = make(chan struct{}, 1)
-	s.presence = presence{node: rand.Text(), lock: make(chan struct{}, 1), uses: map[useKey]use{}, started: make(chan struct{}, 1)}
+	s.usage.wake, s.usage.own = make(chan struct{}, 1), rand.Text()
+	s.presence = presence{node: s.usage.own, lock: make(chan struct{}, 1), uses: map[useKey]use{}, started: make(chan struct{}, 1)}
 	s.handleQueues()
 	s.handleExchanges()
 	s.handleUsage()

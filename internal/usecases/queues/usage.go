@@ -88,6 +88,7 @@ func (q *Queue) consumerKey() useKey { return useKey{Topic: q.Topic, ID: q.ID} }
 // usage is what the leader of the control shard knows in one term about the use of queues, and when it has to look at them.
 type usage struct {
 	wake chan struct{}
+	own  string // this node, which is alive however long it was silent
 
 	mu        sync.Mutex // guards the following
 	term      uint64
@@ -222,7 +223,14 @@ func (u *usage) forget(topic string) {
 	delete(u.touched, topic)
 }
 
-// schedule asks for the review of a queue. A node that has never led ignores it, and a new term begins with the review of all queues.
+// clear frees the state of a node that does not lead.
+func (u *usage) clear() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.nodes, u.totals, u.touched, u.due, u.created = nil, nil, nil, nil, nil
+}
+
+// schedule asks for the review of a queue. A node that does not lead ignores it, and a new term begins with the review of all queues.
 func (u *usage) schedule(topic string) { u.scheduleAt(topic, time.Now()) }
 
 func (u *usage) scheduleAt(topic string, at time.Time) {
@@ -246,7 +254,7 @@ func (u *usage) takeDue(term uint64) (topics []string, all bool) {
 	u.lock(term)
 	defer u.mu.Unlock()
 	for node, n := range u.nodes {
-		if time.Since(n.heard) >= nodeTimeout {
+		if node != u.own && time.Since(n.heard) >= nodeTimeout {
 			u.dropNode(node)
 		}
 	}
@@ -270,8 +278,10 @@ func (u *usage) nextDue() (next time.Time, ok bool) {
 			next, ok = at, true
 		}
 	}
-	for _, n := range u.nodes {
-		consider(n.heard.Add(nodeTimeout))
+	for node, n := range u.nodes {
+		if node != u.own {
+			consider(n.heard.Add(nodeTimeout))
+		}
 	}
 	for _, at := range u.due {
 		consider(at)
