@@ -24,6 +24,8 @@ type channel struct {
 	transaction *transaction // nil unless the channel is transactional
 	settler     settler
 	tasks       panics.Tasks // the consumers
+	// deleting is held during queue.delete, because py-amqp fails if basic.cancel comes before the answer.
+	deleting sync.Mutex
 
 	mu        sync.Mutex // guards the following, and orders the channel's frames
 	closed    bool       // the channel sends nothing more but channel.close-ok

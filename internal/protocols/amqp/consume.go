@@ -174,6 +174,8 @@ func (c *consumer) run(ctx context.Context) {
 // announceEnd tells the client that the server has cancelled the consumer, unless the client has.
 func (c *consumer) announceEnd() {
 	ch := c.channel
+	ch.deleting.Lock()
+	defer ch.deleting.Unlock()
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if ch.consumers[c.tag] != c {

@@ -115,6 +115,8 @@ func (ch *channel) findOrCreate(m *wire.QueueDeclare) (*queues.Queue, error) {
 }
 
 func (ch *channel) deleteQueue(m *wire.QueueDelete) error {
+	ch.deleting.Lock()
+	defer ch.deleting.Unlock()
 	var dropped int64
 	q, err := ch.queue(m.Queue)
 	if err == nil {

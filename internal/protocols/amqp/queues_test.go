@@ -18,7 +18,7 @@ import (
 func TestQueues(t *testing.T) {
 	onOneAndThree(t, map[string]func(*testing.T, conn, conn){
 		"declarations": declarations, "a name is used again": nameIsUsedAgain, "exclusive queues": exclusiveQueues, "auto-delete": autoDelete,
-		"exclusive consumers": exclusiveConsumers, "unused queues expire": unusedQueuesExpire,
+		"exclusive consumers": exclusiveConsumers, "unused queues expire": unusedQueuesExpire, "deletions race with declarations": deletionsRace,
 	})
 }
 
@@ -64,6 +64,21 @@ func nameIsUsedAgain(t *testing.T, a, b conn) {
 	b.status("q")
 	a.close()
 	require.Equal(t, "3'", b.drain("q"), "the acknowledgement was for the first queue")
+
+	b.consume("q", 0)
+	call[*wire.QueueDeleteOK](b, &wire.QueueDelete{Queue: "q"})
+	require.Empty(t, b.Skipped(), "the answer comes first")
+	await[*wire.BasicCancel](b)
+}
+
+func deletionsRace(_ *testing.T, a, b conn) {
+	for range 20 {
+		a.declare("q")
+		a.send(&wire.QueueDelete{Queue: "q"})
+		b.send(&wire.QueueDeclare{Queue: "q", Durable: true})
+		await[*wire.QueueDeleteOK](a)
+		await[*wire.QueueDeclareOK](b)
+	}
 }
 
 func exclusiveQueues(t *testing.T, a, b conn) {

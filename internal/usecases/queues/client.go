@@ -80,6 +80,9 @@ func (c *Client) Queue(name string) (*Queue, error) {
 	return q, q.checkOwner(c.connection)
 }
 
+// maxDeclareAttempts bounds how often a queue is declared that others delete at once.
+const maxDeclareAttempts = 3
+
 // DeclareQueue creates a queue unless one has its name, and returns the queue of that name. The caller compares the definitions.
 func (c *Client) DeclareQueue(ctx context.Context, d Definition) (*Queue, error) {
 	q, err := c.Queue(d.Name)
@@ -93,8 +96,12 @@ func (c *Client) DeclareQueue(ctx context.Context, d Definition) (*Queue, error)
 			return nil, err
 		}
 	}
-	if err = callChange(ctx, c.s, c.caller.Identity, declareOp, declareRequest{c.host, c.connection, d}); err == nil {
+	for attempts, deleted := maxDeclareAttempts, true; attempts > 0 && deleted; attempts-- {
+		if err = callChange(ctx, c.s, c.caller.Identity, declareOp, declareRequest{c.host, c.connection, d}); err != nil {
+			break
+		}
 		q, err = c.Queue(d.Name)
+		deleted = refusal.Is(err, refusal.NotFound)
 	}
 	if err != nil || !q.Exclusive {
 		c.unclaim(ctx, topic)
@@ -125,12 +132,17 @@ func (c *Client) unclaim(ctx context.Context, topic string) {
 	}
 }
 
-// Ready counts the messages of a queue that wait for a consumer. Expired and surplus messages leave the queue first.
-func (c *Client) Ready(ctx context.Context, q *Queue) (int64, error) {
-	if err := c.s.trim(ctx, q); err != nil && !refusal.Is(err, refusal.NoPermission, refusal.Unsupported) { // the topic may be closed to readers
-		return 0, err
+// Ready counts the messages of a queue that wait for a consumer. Expired and surplus messages leave the queue first. A queue that is deleted
+// meanwhile has none.
+func (c *Client) Ready(ctx context.Context, q *Queue) (n int64, err error) {
+	err = c.s.trim(ctx, q)
+	if err == nil || refusal.Is(err, refusal.NoPermission, refusal.Unsupported) { // the topic may be closed to readers
+		n, err = c.s.ready(ctx, q)
 	}
-	return c.s.ready(ctx, q)
+	if refusal.Is(err, refusal.NotFound, refusal.TopicNotFound, refusal.GroupNotFound) { // or a new one has not reached its shard
+		return 0, nil
+	}
+	return n, err
 }
 
 func (s *Service) ready(ctx context.Context, q *Queue) (n int64, _ error) {

@@ -41,7 +41,12 @@ var (
 
 func (s *Service) handleQueues() {
 	handleChange(s, declareOp, func(ctx context.Context, c *broker.Caller, r declareRequest) error {
-		return s.exclusively(ctx, func(ctx context.Context) (bool, error) { return s.declare(ctx, c, &r) })
+		declare := func(ctx context.Context) (bool, error) { return s.declare(ctx, c, &r) }
+		err := s.exclusively(ctx, declare)
+		if refusal.Is(err, refusal.Unavailable) { // an earlier topic of the name blocks it until all shards have settled, which they now have
+			return s.exclusively(ctx, declare)
+		}
+		return err
 	})
 	handleChange(s, deleteOp, func(ctx context.Context, c *broker.Caller, r deleteRequest) error {
 		return s.exclusively(ctx, func(ctx context.Context) (bool, error) { return s.delete(ctx, c, &r) })
