@@ -47,7 +47,8 @@ func appendHeaderText(dst []byte, v wire.Value) (_ []byte, ok bool) {
 }
 
 // storedProperties returns the ordinary properties of a message: the encoded ones, the simple headers, and the message ID as a key.
-func storedProperties(p wire.Properties) []byte {
+// It also returns the names of the other headers.
+func storedProperties(p wire.Properties) (_ []byte, others []string) {
 	const namesBytes = 32
 	b := make([]byte, 0, namesBytes+3*len(p.Bytes()))
 	b = append(base64.StdEncoding.AppendEncode(append(b, propertyEncoded+"\x01"...), p.Bytes()), 2)
@@ -57,9 +58,11 @@ func storedProperties(p wire.Properties) []byte {
 	for name, value := range p.Headers().All() {
 		if with, ok := appendHeaderText(append(append(b, name...), 1), value); ok && isHeaderProperty(name) {
 			b = append(with, 2)
+		} else {
+			others = append(others, string(name))
 		}
 	}
-	return b
+	return b, others
 }
 
 // messageOf translates what a client has published.
@@ -86,7 +89,7 @@ func messageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Me
 	if p.Headers().Has("BCC") {
 		p = with(p, wire.Headers, wire.TableValue(p.Headers().Without("BCC")))
 	}
-	out.Properties = storedProperties(p)
+	out.Properties, out.FurtherHeaders = storedProperties(p)
 	return out, nil
 }
 

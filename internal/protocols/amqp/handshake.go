@@ -44,7 +44,7 @@ func (s *Server) start() *wire.ConnectionStart {
 	for _, name := range capabilities {
 		offered = append(offered, wire.Field{Name: name, Value: wire.BoolValue(true)})
 	}
-	return &wire.ConnectionStart{VersionMinor: 9, Mechanisms: "PLAIN AMQPLAIN EXTERNAL", Locales: "en_US", ServerProperties: table(
+	return &wire.ConnectionStart{VersionMinor: 9, Mechanisms: "PLAIN AMQPLAIN EXTERNAL ANONYMOUS", Locales: "en_US", ServerProperties: table(
 		wire.Field{Name: "capabilities", Value: wire.TableValue(table(offered...))},
 		text("product", "MetaQ"), text("version", rabbitVersion), text("metaq_version", s.opts.Version), text("platform", "Go"),
 		text("cluster_name", s.opts.Listener.Gateway.Catalog().Config().Cluster),
@@ -146,6 +146,8 @@ func (c *connection) signIn(m *wire.ConnectionStartOK) (broker.Identity, error) 
 		secret, _ = fields.Get("PASSWORD").Text()
 	case "EXTERNAL":
 		c.user = id.User
+	case "ANONYMOUS":
+		c.user = guest
 	default:
 		return id, wire.Errorf(wire.CommandInvalid, m.ID(), "unknown authentication mechanism '%s'", m.Mechanism)
 	}

@@ -154,7 +154,7 @@ func exchanges(t *testing.T, a, b conn) {
 	a.bind("matched", "amq.headers", "", "x-match", "all", "size", 7, "gift", wire.VoidValue())
 	call[*wire.ExchangeBindOK](a, &wire.ExchangeBind{Source: "in", Destination: "amq.headers", RoutingKey: "order.#"})
 	b.publish("in", "order.new", "1")
-	b.publishWith("in", "order.a.b", "2", headers("size", wire.Int64Value(7), "gift", "yes"))
+	b.publishWith("in", "order.a.b", "2", headers("size", wire.Int64Value(7), "gift", wire.VoidValue()))
 	b.publish("in", "", "3")
 	b.publish("in", "other", "4")
 	further, err := wire.NewArray(wire.StringValue("orders"), wire.StringValue("rest"))

@@ -30,6 +30,7 @@ const OwnPrefix = "METAQ_"
 type Message struct {
 	Exchange, RoutingKey string
 	FurtherKeys          []string // by which it is routed too; they are not stored
+	FurtherHeaders       []string // the names of headers that are not among Properties, likewise
 	Expiration           *int64   // ms
 	Priority             uint8
 	Deaths               []Death // the latest first

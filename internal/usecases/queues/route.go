@@ -97,7 +97,7 @@ func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error)
 	if byClient && e.Declaration.Internal {
 		return nil, refusal.New(refusal.NoPermission, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, r.host)
 	}
-	matches := r.walk.FromExchange(e.Name, &graph.Message{Tag: []byte(m.RoutingKey), FurtherTags: m.FurtherKeys, Properties: properties})
+	matches := r.walk.FromExchange(e.Name, &graph.Message{Tag: []byte(m.RoutingKey), FurtherTags: m.FurtherKeys, FurtherHeaders: m.FurtherHeaders, Properties: properties})
 	if len(matches) > routing.MaxFanOut {
 		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", len(matches), routing.MaxFanOut)
 	}

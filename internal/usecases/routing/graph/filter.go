@@ -24,6 +24,8 @@ type Message struct {
 	Properties []byte
 	// FurtherTags are further routing keys, which only exchanges look at.
 	FurtherTags []string
+	// FurtherHeaders name headers that have no text. They match only a binding that takes any value.
+	FurtherHeaders []string
 }
 
 // MessageOf returns the message that has some properties.
@@ -63,6 +65,7 @@ func (c *condition) matches(m *Message, patterns *matcher) bool {
 func (f *Filter) matchesHeaders(m *Message) bool {
 	for name, want := range f.Headers {
 		value, ok := message.Property(m.Properties, name)
+		ok = ok || slices.Contains(m.FurtherHeaders, name)
 		if matches := ok && (want == "" || want == string(value)); matches == f.Any {
 			return matches
 		}
