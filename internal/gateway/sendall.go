@@ -166,6 +166,11 @@ func (s *Session) mergedRequest(batch []*Outgoing) (_ *broker.AppendRequest, ok 
 		to.ID = rand.Int32N(own.WriteQueues)
 	}
 	r := &broker.AppendRequest{QueueRef: broker.QueueRef{Topic: t.Name, TopicID: t.ID, Queue: to.ID}, Merged: true}
+	size := 0
+	for _, m := range batch {
+		size += m.Request.MemberBytes()
+	}
+	r.Members, r.BornTimes = make([]byte, 0, size), make([]int64, 0, len(batch))
 	for _, m := range batch {
 		r.Members = message.AppendBatchMember(r.Members, m.Request.Flag, m.Request.Body, m.Request.Properties)
 		r.BornTimes = append(r.BornTimes, cmp.Or(m.Request.BornTime, s.gateway.Catalog().Now()))

@@ -69,6 +69,7 @@ func (c *connection) serve(stopping context.Context) error {
 	switch {
 	case errors.Is(err, errClosedByClient):
 		c.out.method(0, &wire.ConnectionCloseOK{})
+		c.awaitDisconnect()
 		return nil
 	case isRefusal:
 		c.refuse(refused)
@@ -218,8 +219,7 @@ func (c *connection) awaitCloseOK() {
 	for {
 		raw, f, err := c.readFrame()
 		if _, isMalformed := errors.AsType[*wire.Error](err); isMalformed {
-			c.SetReadDeadline(time.Now().Add(closeTime))
-			_, _ = io.Copy(io.Discard, c) // it ends with the connection or at the deadline
+			c.awaitDisconnect()
 		}
 		if err != nil {
 			return
@@ -230,6 +230,12 @@ func (c *connection) awaitCloseOK() {
 			return
 		}
 	}
+}
+
+// awaitDisconnect discards what the client still sends, for closeTime at most.
+func (c *connection) awaitDisconnect() {
+	c.SetReadDeadline(time.Now().Add(closeTime))
+	_, _ = io.Copy(io.Discard, c) // any error ends the wait
 }
 
 // keepAlive sends heartbeats, and ends the connection when the client has been silent for two intervals.
