@@ -157,7 +157,7 @@ func TestAnonymousRequestsCreateNothingAndTakeNoMemory(t *testing.T) {
 		"data": t.TempDir(), "segment-bytes": "16MiB", "authenticationEnabled": "true", "initAuthenticationUser": `{"username":"root","password":"root's secret"}`,
 	}
 	for _, listener := range daemon.Listeners {
-		if listener != daemon.ListenerKafka { // it does not serve the classic protocol
+		if daemon.DedicatedProtocol(listener) == "" { // the others do not serve the classic protocol
 			values[listener+"-port"] = "0"
 		}
 	}
