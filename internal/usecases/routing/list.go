@@ -119,7 +119,7 @@ func (s *Service) Binding(ctx context.Context, c *broker.Caller, name string) (B
 			return Binding{}, err
 		}
 	}
-	if b == nil {
+	if b == nil || s.isOrphan(b) {
 		return Binding{}, noBinding(name)
 	}
 	return s.measure(ctx, &b.Row), nil
@@ -133,7 +133,9 @@ func (s *Service) Bindings(ctx context.Context, c *broker.Caller, q BindingQuery
 	of := graph.Definition{Name: "-", From: q.Of}
 	Normalize(&of)
 	part := strings.ToLower(q.Search)
-	all := slices.DeleteFunc(s.graph().Bindings(of.From), func(b *graph.Binding) bool { return part != "" && !strings.Contains(strings.ToLower(b.Name), part) })
+	all := slices.DeleteFunc(s.graph().Bindings(of.From), func(b *graph.Binding) bool {
+		return part != "" && !strings.Contains(strings.ToLower(b.Name), part) || s.isOrphan(b)
+	})
 	slices.SortFunc(all, func(a, b *graph.Binding) int { return strings.Compare(a.Name, b.Name) })
 	rows := manage.ConvertPage(manage.PageOf(all, q.Paging, func(b *graph.Binding) string { return b.Name }), func(b *graph.Binding) *graph.Row { return &b.Row })
 	page.Next, page.Total = rows.Next, rows.Total

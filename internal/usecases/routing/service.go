@@ -111,7 +111,7 @@ func (s *Service) removeOrphans(ctx context.Context, term uint64) error {
 		suspects = append(suspects, s.graph().Bindings(graph.Node(topic))...)
 	}
 	for _, b := range suspects {
-		if s.graph().Binding(b.Name) == nil || s.exists(b.From, b.FromID) && s.exists(b.To, b.ToID) {
+		if s.graph().Binding(b.Name) == nil || !s.isOrphan(b) {
 			continue
 		}
 		change := audit.Change{Action: "delete with its topic", Kind: kindBinding, Name: b.Name, Before: b.Definition}
@@ -124,6 +124,11 @@ func (s *Service) removeOrphans(ctx context.Context, term uint64) error {
 	}
 	s.swept, s.next = term, next
 	return nil
+}
+
+// isOrphan reports whether an end of a binding is deleted. The leader removes such a binding a moment later.
+func (s *Service) isOrphan(b *graph.Binding) bool {
+	return !s.exists(b.From, b.FromID) || !s.exists(b.To, b.ToID)
 }
 
 // exists reports whether a node is there: a topic with an ID, or an exchange.
