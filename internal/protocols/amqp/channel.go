@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/base/panics"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
@@ -158,6 +159,11 @@ func (ch *channel) dispatchMode(m wire.Method) error {
 	return unexpected(m)
 }
 
+// refuse returns an error of the current method.
+func refuse(code wire.Code, format string, args ...any) error {
+	return wire.Errorf(code, 0, format, args...)
+}
+
 func unexpected(m wire.Method) error {
 	return refuse(wire.CommandInvalid, "a client cannot send %v", m.ID())
 }
@@ -175,7 +181,7 @@ func (ch *channel) failOn(err error, method wire.MethodID) error {
 	if err == nil {
 		return nil
 	}
-	e := errorOf(err, method)
+	e := mapping.ErrorOf(err, method)
 	if e.Code.ClosesConnection() {
 		return e
 	}
@@ -189,7 +195,7 @@ func (ch *channel) failOn(err error, method wire.MethodID) error {
 
 // failLater is failOn for the other goroutines. The reader ends the channel when the client answers.
 func (ch *channel) failLater(err error, method wire.MethodID) {
-	e := errorOf(err, method)
+	e := mapping.ErrorOf(err, method)
 	if e.Code.ClosesConnection() {
 		ch.conn.refuse(e)
 		return

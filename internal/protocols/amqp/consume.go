@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
@@ -118,13 +119,13 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 }
 
 func (ch *channel) queueToConsume(m *wire.BasicConsume) (*queues.Queue, error) {
-	a := arguments{Table: m.Arguments}
-	if priority := a.number("x-priority", math.MinInt32, math.MaxInt32); priority != nil && *priority != 0 {
-		a.unsupported("x-priority")
+	a := mapping.Arguments{Table: m.Arguments}
+	if priority := a.Number("x-priority", math.MinInt32, math.MaxInt32); priority != nil && *priority != 0 {
+		a.Unsupported("x-priority")
 	}
 	switch {
-	case a.err != nil:
-		return nil, a.err
+	case a.Err != nil:
+		return nil, a.Err
 	case m.Queue == directReplyTo:
 		return ch.declareReplyQueue(m)
 	}
@@ -254,7 +255,7 @@ func (c *connection) outcomeOfWrite() queues.Outcome {
 
 // deliver sends a message, unless the consumer has no allowance.
 func (c *consumer) deliver(d *queues.Delivery) bool {
-	ch, m := c.channel, contentOf(d)
+	ch, m := c.channel, mapping.ContentOf(d)
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if c.allowance() == 0 {
@@ -264,10 +265,10 @@ func (c *consumer) deliver(d *queues.Delivery) bool {
 		c.credit.used++
 		ch.shared.used++
 	}
-	method := wire.BasicDeliver{ConsumerTag: c.tag, DeliveryTag: ch.track(d, c, c.noAck), Redelivered: d.Attempts > 0, Exchange: m.exchange, RoutingKey: m.routingKey}
+	method := wire.BasicDeliver{ConsumerTag: c.tag, DeliveryTag: ch.track(d, c, c.noAck), Redelivered: d.Attempts > 0, Exchange: m.Exchange, RoutingKey: m.RoutingKey}
 	ch.conn.out.add(true, func(b []byte) []byte {
 		b, _ = method.Append(b, ch.number) // its strings are short
-		return wire.AppendContent(b, ch.number, m.properties, m.body, ch.conn.frameMax)
+		return wire.AppendContent(b, ch.number, m.Properties, m.Body, ch.conn.frameMax)
 	})
 	return true
 }
@@ -296,13 +297,13 @@ func (ch *channel) get(m *wire.BasicGet) error {
 	} else if d == nil {
 		return ch.reply(false, &wire.BasicGetEmpty{})
 	}
-	c := contentOf(d)
+	c := mapping.ContentOf(d)
 	ch.mu.Lock()
 	noAck := m.NoAck && !ch.closed // a closed channel requeues it
-	ok := &wire.BasicGetOK{DeliveryTag: ch.track(d, nil, noAck), Redelivered: d.Attempts > 0, Exchange: c.exchange, RoutingKey: c.routingKey, MessageCount: count(rest)}
+	ok := &wire.BasicGetOK{DeliveryTag: ch.track(d, nil, noAck), Redelivered: d.Attempts > 0, Exchange: c.Exchange, RoutingKey: c.RoutingKey, MessageCount: count(rest)}
 	if !ch.closed {
 		conn.out.add(false, func(b []byte) []byte {
-			return wire.AppendContent(appendMethod(b, ch.number, ok), ch.number, c.properties, c.body, conn.frameMax)
+			return wire.AppendContent(appendMethod(b, ch.number, ok), ch.number, c.Properties, c.Body, conn.frameMax)
 		})
 	}
 	ch.mu.Unlock()

@@ -7,5 +7,5 @@
 // All frames for the client pass one buffer, which another goroutine writes. So a client that publishes without reading blocks only its own
 // consumers.
 //
-// A stored message has its encoded properties unchanged, and its simple headers also as ordinary properties: see content.go.
+// A stored message has its encoded properties unchanged, and its simple headers also as ordinary properties: see package mapping.
 package amqp

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -52,9 +53,9 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		return errDefaultExchange
 	}
 	_, missing := client.Exchange(name)
-	a := arguments{Table: m.Arguments}
+	a := mapping.Arguments{Table: m.Arguments}
 	want := graph.Exchange{
-		Name: name, Type: graph.Type(m.Type), Alternate: *cmp.Or(a.name("alternate-exchange"), new("")),
+		Name: name, Type: graph.Type(m.Type), Alternate: *cmp.Or(a.Name("alternate-exchange"), new("")),
 		Declaration: graph.Declaration{Transient: !m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal},
 	}
 	switch {
@@ -64,8 +65,8 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		return refuse(wire.PreconditionFailed, "unknown exchange type '%s'", m.Type)
 	case missing != nil && strings.HasPrefix(name, reservedPrefix):
 		return reservedName("exchange", name)
-	case a.err != nil:
-		return a.err
+	case a.Err != nil:
+		return a.Err
 	}
 	e, err := client.DeclareExchange(ch.conn.work, want)
 	if err != nil {
@@ -82,7 +83,7 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		{"internal", m.Internal, e.Declaration.Internal}, {"alternate-exchange", want.Alternate, e.Alternate},
 	} {
 		if c.received != c.current {
-			return inequivalent(c.name, "exchange", name, client.Host(), c.received, c.current)
+			return mapping.Inequivalent(c.name, "exchange", name, client.Host(), c.received, c.current)
 		}
 	}
 	return nil
@@ -100,7 +101,7 @@ func (ch *channel) deleteExchange(m *wire.ExchangeDelete) error {
 }
 
 func exchangeBinding(m *wire.ExchangeBind) *queues.Binding {
-	b := bindingOf(m.RoutingKey, m.Arguments)
+	b := mapping.BindingOf(m.RoutingKey, m.Arguments)
 	b.Source, b.Destination, b.ToExchange = withoutLineEnds(m.Source), withoutLineEnds(m.Destination), true
 	return b
 }
@@ -111,7 +112,7 @@ func (ch *channel) bind(b *queues.Binding, args wire.Table) error {
 	}
 	source, err := ch.conn.client.Exchange(b.Source)
 	if err == nil && source.Type == graph.Headers {
-		err = matchHeaders(b, args)
+		err = mapping.MatchHeaders(b, args)
 	}
 	if err != nil {
 		return err

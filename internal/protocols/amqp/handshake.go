@@ -147,21 +147,18 @@ func (c *connection) signIn(m *wire.ConnectionStartOK) (broker.Identity, error) 
 	case "EXTERNAL":
 		c.user = id.User
 	case "ANONYMOUS":
-		c.user = guest
+		c.user = frontend.Guest
 	default:
 		return id, wire.Errorf(wire.CommandInvalid, m.ID(), "unknown authentication mechanism '%s'", m.Mechanism)
 	}
-	// Most clients name guest by default. Those must not be slowed down like attempts to guess a secret.
-	if _, key := catalog.KeyWith(c.user, secret); m.Mechanism != "EXTERNAL" && (key != "" || c.user != guest && catalog.Authenticates() || c.MustSignIn()) {
-		id = c.SignInWithSecret(c.user, secret)
+	if m.Mechanism != "EXTERNAL" {
+		id = c.SignInUnlessGuest(c.user, secret)
 	}
 	if err := catalog.Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()); err != nil {
 		return id, wire.Errorf(wire.AccessRefused, 0, "Login was refused using authentication mechanism %s: %v", m.Mechanism, err)
 	}
 	return id, nil
 }
-
-const guest = "guest"
 
 // updateSecret succeeds only where secrets mean nothing, because the leases and publishers of a connection cannot change their key.
 func (c *connection) updateSecret(method wire.MethodID) error {

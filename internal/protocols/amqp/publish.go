@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/usecases/queues"
@@ -97,7 +98,7 @@ func (ch *channel) finishMessage() error {
 	if err != nil {
 		return err
 	}
-	m, err := messageOf(&in.method, properties, in.body)
+	m, err := mapping.MessageOf(&in.method, properties, in.body)
 	if err != nil {
 		return err
 	}
@@ -150,7 +151,7 @@ func (ch *channel) report(tag uint64, err error) {
 		if !ch.closed {
 			ch.conn.out.confirm(ch.number, tag)
 		}
-	case tag != 0 && (isFull || errorOf(err, 0).Code.ClosesConnection()): // the client may repeat it
+	case tag != 0 && (isFull || mapping.ErrorOf(err, 0).Code.ClosesConnection()): // the client may repeat it
 		ch.send(&wire.BasicNack{DeliveryTag: tag})
 	default:
 		ch.failLater(err, wire.IDBasicPublish)

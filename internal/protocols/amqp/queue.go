@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
@@ -66,7 +67,7 @@ func (ch *channel) queueBinding(queue, exchange, key string, args wire.Table) (*
 	if queue == "" && key == "" {
 		key = name
 	}
-	b := bindingOf(key, args)
+	b := mapping.BindingOf(key, args)
 	b.Source, b.Destination = withoutLineEnds(exchange), name
 	return b, err
 }
@@ -101,17 +102,7 @@ func (ch *channel) findOrCreate(m *wire.QueueDeclare) (*queues.Queue, error) {
 	case name == "":
 		name = reservedPrefix + "gen-" + rand.Text()
 	}
-	settings, err := settingsOf(m)
-	if err != nil {
-		return nil, err
-	}
-	q, err := ch.conn.client.DeclareQueue(ch.conn.work, queues.Definition{
-		Name: name, Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments.Bytes(), Settings: settings,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return q, checkEquivalent(q, m)
+	return mapping.DeclareQueue(ch.conn.work, ch.conn.client, name, m)
 }
 
 func (ch *channel) deleteQueue(m *wire.QueueDelete) error {

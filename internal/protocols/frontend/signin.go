@@ -82,6 +82,19 @@ func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
 	return c.SignIn(c.listener.Gateway.Catalog().KeyWith(user, secret))
 }
 
+// Guest is the user that many clients name by default.
+const Guest = "guest"
+
+// SignInUnlessGuest is [Conn.SignInWithSecret] for clients that always send a password. Unless authentication is required, it ignores a wrong
+// one of [Guest], and any while authentication is off: such clients must not be slowed down like attempts to guess a secret.
+func (c *Conn) SignInUnlessGuest(user, secret string) broker.Identity {
+	catalog := c.listener.Gateway.Catalog()
+	if _, key := catalog.KeyWith(user, secret); key != "" || user != Guest && catalog.Authenticates() || c.MustSignIn() {
+		return c.SignInWithSecret(user, secret)
+	}
+	return c.identity
+}
+
 // SignIn records the result of a sign-in, and returns the identity for the connection's later requests. key is the ID of the access key
 // that the client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
 func (c *Conn) SignIn(user, key string) broker.Identity {

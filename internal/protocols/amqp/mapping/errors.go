@@ -1,4 +1,4 @@
-package amqp
+package mapping
 
 import (
 	"errors"
@@ -16,8 +16,8 @@ var codes = map[refusal.Reason]wire.Code{
 	refusal.Unsupported: wire.PreconditionFailed,
 }
 
-// errorOf returns what the client is told when a method fails.
-func errorOf(err error, method wire.MethodID) *wire.Error {
+// ErrorOf returns what the client is told when a method fails.
+func ErrorOf(err error, method wire.MethodID) *wire.Error {
 	if e, ok := errors.AsType[*wire.Error](err); ok {
 		if e.Method != 0 || e.Code == wire.UnexpectedFrame {
 			return e

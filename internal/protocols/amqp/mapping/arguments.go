@@ -1,7 +1,8 @@
-package amqp
+package mapping
 
 import (
 	"bytes"
+	"context"
 	"math"
 	"slices"
 	"strconv"
@@ -20,25 +21,27 @@ var comparedArguments = []string{
 	"x-delivery-limit", "x-queue-type",
 }
 
-// arguments reads the arguments of a queue, and keeps the first error.
-type arguments struct {
+// Arguments reads the arguments of a queue, and keeps the first error.
+type Arguments struct {
 	wire.Table
-	err error
+	Err error
 }
 
-func (a *arguments) fail(name, why string) {
-	if a.err == nil {
-		a.err = refuse(wire.PreconditionFailed, "invalid arg '%s': it is %v, and %s", name, a.Get(name), why)
+func (a *Arguments) fail(name, why string) {
+	if a.Err == nil {
+		a.Err = refuse(wire.PreconditionFailed, "invalid arg '%s': it is %v, and %s", name, a.Get(name), why)
 	}
 }
 
-func (a *arguments) unsupported(name string) {
-	if a.err == nil {
-		a.err = refuse(wire.PreconditionFailed, "the argument '%s' with the value %v is not supported", name, a.Get(name))
+// Unsupported refuses an argument.
+func (a *Arguments) Unsupported(name string) {
+	if a.Err == nil {
+		a.Err = refuse(wire.PreconditionFailed, "the argument '%s' with the value %v is not supported", name, a.Get(name))
 	}
 }
 
-func (a *arguments) number(name string, least, most int64) *int64 {
+// Number returns an integer, or nil.
+func (a *Arguments) Number(name string, least, most int64) *int64 {
 	if !a.Has(name) {
 		return nil
 	}
@@ -50,7 +53,8 @@ func (a *arguments) number(name string, least, most int64) *int64 {
 	return &n
 }
 
-func (a *arguments) name(name string) *string {
+// Name returns a short string, or nil.
+func (a *Arguments) Name(name string) *string {
 	if !a.Has(name) {
 		return nil
 	}
@@ -62,9 +66,9 @@ func (a *arguments) name(name string) *string {
 	return &s
 }
 
-// choice returns the value of an argument, whose default is the first of the values.
-func (a *arguments) choice(name string, values ...string) string {
-	s := a.name(name)
+// Choice returns the value of an argument, whose default is the first of the values.
+func (a *Arguments) Choice(name string, values ...string) string {
+	s := a.Name(name)
 	if s == nil {
 		return values[0]
 	}
@@ -79,32 +83,47 @@ const quorumDeliveryLimit = 20
 
 // settingsOf reads the arguments of a queue. Like RabbitMQ, it ignores those that it does not know.
 func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
-	a := arguments{Table: m.Arguments}
-	s.MessageTTL, s.Expires = a.number("x-message-ttl", 0, maxMillis), a.number("x-expires", 1, maxMillis)
-	s.MaxLength = a.number("x-max-length", 0, math.MaxInt64)
-	s.RejectPublish = a.choice("x-overflow", "drop-head", "reject-publish") == "reject-publish"
-	if levels := a.number("x-max-priority", 0, math.MaxUint8); levels != nil {
+	a := Arguments{Table: m.Arguments}
+	s.MessageTTL, s.Expires = a.Number("x-message-ttl", 0, maxMillis), a.Number("x-expires", 1, maxMillis)
+	s.MaxLength = a.Number("x-max-length", 0, math.MaxInt64)
+	s.RejectPublish = a.Choice("x-overflow", "drop-head", "reject-publish") == "reject-publish"
+	if levels := a.Number("x-max-priority", 0, math.MaxUint8); levels != nil {
 		s.MaxPriority = uint8(*levels)
 	}
-	exchange, key := a.name("x-dead-letter-exchange"), a.name("x-dead-letter-routing-key")
+	exchange, key := a.Name("x-dead-letter-exchange"), a.Name("x-dead-letter-routing-key")
 	if exchange != nil {
 		s.DeadLetters = &queues.DeadLetter{Exchange: *exchange, RoutingKey: key}
 	} else if key != nil {
 		a.fail("x-dead-letter-routing-key", "needs x-dead-letter-exchange")
 	}
-	isQuorum := a.choice("x-queue-type", "classic", "quorum") == "quorum"
-	if s.DeliveryLimit = a.number("x-delivery-limit", math.MinInt64, math.MaxInt32); s.DeliveryLimit == nil && isQuorum {
+	isQuorum := a.Choice("x-queue-type", "classic", "quorum") == "quorum"
+	if s.DeliveryLimit = a.Number("x-delivery-limit", math.MinInt64, math.MaxInt32); s.DeliveryLimit == nil && isQuorum {
 		s.DeliveryLimit = new(int64(quorumDeliveryLimit))
 	} else if s.DeliveryLimit != nil && *s.DeliveryLimit < 0 {
 		s.DeliveryLimit = nil
 	}
 	if single, _ := a.Get("x-single-active-consumer").Bool(); single {
-		a.unsupported("x-single-active-consumer")
+		a.Unsupported("x-single-active-consumer")
 	}
 	if a.Has("x-max-length-bytes") {
-		a.unsupported("x-max-length-bytes")
+		a.Unsupported("x-max-length-bytes")
 	}
-	return s, a.err
+	return s, a.Err
+}
+
+// DeclareQueue creates a queue, or checks that the one of its name is equivalent.
+func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wire.QueueDeclare) (*queues.Queue, error) {
+	settings, err := settingsOf(m)
+	if err != nil {
+		return nil, err
+	}
+	q, err := client.DeclareQueue(ctx, queues.Definition{
+		Name: name, Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments.Bytes(), Settings: settings,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return q, checkEquivalent(q, m)
 }
 
 func comparedValue(t wire.Table, name string) wire.Value {
@@ -117,7 +136,7 @@ func comparedValue(t wire.Table, name string) wire.Value {
 // checkEquivalent refuses a declaration that differs from the queue.
 func checkEquivalent(q *queues.Queue, m *wire.QueueDeclare) error {
 	differs := func(name string, received, current any) error {
-		return inequivalent(name, "queue", q.Name, q.Host, received, current)
+		return Inequivalent(name, "queue", q.Name, q.Host, received, current)
 	}
 	switch {
 	case m.Exclusive != q.Exclusive:
@@ -136,12 +155,13 @@ func checkEquivalent(q *queues.Queue, m *wire.QueueDeclare) error {
 	return nil
 }
 
-func inequivalent(argument, kind, name, host string, received, current any) error {
+// Inequivalent refuses a declaration that differs in one argument.
+func Inequivalent(argument, kind, name, host string, received, current any) error {
 	return refuse(wire.PreconditionFailed, "inequivalent arg '%s' for %s '%s' in vhost '%s': received '%v' but current is '%v'", argument, kind, name, host, received, current)
 }
 
-// bindingOf returns a binding without its ends.
-func bindingOf(key string, args wire.Table) *queues.Binding {
+// BindingOf returns a binding without its ends.
+func BindingOf(key string, args wire.Table) *queues.Binding {
 	var fields []wire.Field
 	for name, value := range args.All() {
 		fields = append(fields, wire.Field{Name: string(name), Value: value})
@@ -150,10 +170,10 @@ func bindingOf(key string, args wire.Table) *queues.Binding {
 	return &queues.Binding{RoutingKey: key, Arguments: table(fields...).Bytes()}
 }
 
-// matchHeaders gives the binding of a headers exchange its conditions.
-func matchHeaders(b *queues.Binding, args wire.Table) error {
-	a := arguments{Table: args}
-	mode, withX := strings.CutSuffix(a.choice("x-match", "all", "any", "all-with-x", "any-with-x"), "-with-x")
+// MatchHeaders gives the binding of a headers exchange its conditions.
+func MatchHeaders(b *queues.Binding, args wire.Table) error {
+	a := Arguments{Table: args}
+	mode, withX := strings.CutSuffix(a.Choice("x-match", "all", "any", "all-with-x", "any-with-x"), "-with-x")
 	b.Any = mode == "any"
 	for name, value := range args.All() {
 		if string(name) == "x-match" || !withX && bytes.HasPrefix(name, []byte("x-")) {
@@ -169,5 +189,5 @@ func matchHeaders(b *queues.Binding, args wire.Table) error {
 		}
 		b.Headers[string(name)] = string(wanted)
 	}
-	return a.err
+	return a.Err
 }

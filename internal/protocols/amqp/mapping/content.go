@@ -1,4 +1,4 @@
-package amqp
+package mapping
 
 import (
 	"bytes"
@@ -65,8 +65,8 @@ func storedProperties(p wire.Properties) (_ []byte, others []string) {
 	return b, others
 }
 
-// messageOf translates what a client has published.
-func messageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Message, error) {
+// MessageOf translates what a client has published.
+func MessageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Message, error) {
 	out := &queues.Message{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Priority: p.Priority(), Body: body}
 	if p.Has(wire.Expiration) {
 		ms, err := strconv.ParseInt(p.Text(wire.Expiration), 10, 64)
@@ -108,29 +108,30 @@ func withHeader(p wire.Properties, f wire.Field) wire.Properties {
 	return p
 }
 
-// content is a message as a consumer gets it.
-type content struct {
-	exchange, routingKey string
-	properties           wire.Properties
-	body                 []byte
+// Content is a message as a consumer gets it.
+type Content struct {
+	Exchange, RoutingKey string
+	Properties           wire.Properties
+	Body                 []byte
 }
 
 func short(s string) string { return s[:min(len(s), wire.MaxShortString)] }
 
-func contentOf(d *queues.Delivery) content {
-	c := content{exchange: short(d.Exchange), routingKey: short(d.RoutingKey), properties: propertiesOf(&d.Message), body: d.Body}
+// ContentOf translates a delivery.
+func ContentOf(d *queues.Delivery) Content {
+	c := Content{Exchange: short(d.Exchange), RoutingKey: short(d.RoutingKey), Properties: propertiesOf(&d.Message), Body: d.Body}
 	if d.SysFlag&message.FlagCompressed != 0 {
 		if plain, err := compress.Unpack(d.Body, d.SysFlag); err == nil {
-			c.body = plain
+			c.Body = plain
 		} else {
-			c.properties = withHeader(c.properties, text(queues.OwnPrefix+"STILL_COMPRESSED", err.Error()))
+			c.Properties = withHeader(c.Properties, text(queues.OwnPrefix+"STILL_COMPRESSED", err.Error()))
 		}
 	}
 	if len(d.Deaths) > 0 {
-		c.properties = withDeaths(c.properties, d.Deaths)
+		c.Properties = withDeaths(c.Properties, d.Deaths)
 	}
 	if d.Attempts > 0 && d.Queue.Settings.DeliveryLimit != nil {
-		c.properties = withHeader(c.properties, wire.Field{Name: "x-delivery-count", Value: wire.Int64Value(int64(d.Attempts))})
+		c.Properties = withHeader(c.Properties, wire.Field{Name: "x-delivery-count", Value: wire.Int64Value(int64(d.Attempts))})
 	}
 	return c
 }
@@ -192,4 +193,14 @@ func withDeaths(p wire.Properties, deaths []queues.Death) wire.Properties {
 func array(values ...wire.Value) wire.Value {
 	a, _ := wire.NewArray(values...)
 	return wire.ArrayValue(a)
+}
+
+// table encodes fields that are known to be valid.
+func table(fields ...wire.Field) wire.Table {
+	t, _ := wire.NewTable(fields...)
+	return t
+}
+
+func text(name, value string) wire.Field {
+	return wire.Field{Name: name, Value: wire.StringValue(value)}
 }
