@@ -104,7 +104,7 @@ torture-processes: build ## 30 minutes on real processes, which begin with the l
 bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/reference/costs.md
 	@scripts/figures $(BENCH_ARGS)
 
-compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns; ARGS=-h lists the flags
+compare: build ## measure MetaQ, Kafka, NATS, Redis, RabbitMQ and Apache RocketMQ in turns; ARGS=-h lists the flags
 	GOWORK=off $(GO) -C test/compare build -o ../../bin/
 	@bin/compare $(ARGS)
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
 	"encoding/xml"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -35,7 +37,7 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 	records, err := readRecords(raw)
 	require.NoError(t, err)
 	for _, l := range loads {
-		if l.transacts { // only Kafka's client has them
+		if l.transacts || l.queues != noQueues { // these need Kafka's or RabbitMQ's client
 			continue
 		}
 		require.Contains(t, printed.String(), "## "+l.title)
@@ -120,6 +122,24 @@ func TestEveryGoalHasItsTurns(t *testing.T) {
 	}
 	_, err = newComparison(options{targets: "kafak", loads: "all"}, t.Output())
 	require.ErrorContains(t, err, `unknown target "kafak"`)
+}
+
+func TestPerfTestsReportsAreAdded(t *testing.T) {
+	line := func(at, confirmed, nacked, received, p99 string) string {
+		return "id: test, time " + at + " s, sent: 9 msg/s, confirmed: " + confirmed + " msg/s, nacked: " + nacked + " msg/s, received: " + received +
+			" msg/s, min/median/75th/95th/99th consumer latency: 1/20/30/40/" + p99 + " µs, confirm latency: 5/6/7/8/9 µs\n"
+	}
+	reports := perfTestReports{lines: bufio.NewScanner(strings.NewReader("id: test, starting consumer #0\n" + line("1.000", "1", "0", "1", "9999") +
+		line("2.000", "500", "0", "300", "100") + line("4.000", "50", "0", "75", "400") + line("5.000", "1", "0.50", "1", "1") + "Connection reset\n"))}
+	_, err := reports.sum(0)
+	require.NoError(t, err)
+	m, err := reports.sum(3 * time.Second)
+	require.NoError(t, err)
+	require.Equal(t, measurement{Messages: 450, Rate: 150, P50: 20, P99: 200}, m)
+	_, err = reports.sum(time.Second)
+	require.ErrorContains(t, err, "refused")
+	_, err = reports.sum(time.Second)
+	require.ErrorContains(t, err, "Connection reset")
 }
 
 func TestAnOrderIsJSONOfItsSize(t *testing.T) {

@@ -138,6 +138,9 @@ func (c *comparison) describe() error {
 			}
 		}
 	}
+	if slices.ContainsFunc(c.turns, func(t turn) bool { return t.load.queues >= manyQueues }) {
+		notes = append(notes, fmt.Sprintf("Many queues are %d, and temporary ones a tenth of that.", c.many))
+	}
 	if c.targets == "all" {
 		notes = append(notes, "Apache Iggy is left out: neither Debian nor conda-forge has its server.")
 	}
@@ -198,7 +201,7 @@ func (c *comparison) keep(r record) error {
 
 // take runs one load on one target, while no other server runs.
 func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*startLimit+10*o.duration)
+	ctx, cancel := context.WithTimeout(ctx, 2*startLimit+10*o.duration+time.Duration(t.load.declares(o))*declareLimit)
 	defer cancel()
 	s, started := c.kept[t.target.server()]
 	if !started {
@@ -243,6 +246,9 @@ type measurement struct {
 	Others    float64 `json:"other_work,omitempty"` // share of the processors that anything else took
 	ServerMiB float64 `json:"server_mib,omitempty"` // the peak of resident memory, without the page cache
 	ClientMiB float64 `json:"client_mib,omitempty"`
+
+	Declared    float64 `json:"declared_s,omitempty"`   // seconds in which many queues were declared
+	DeclaredMiB float64 `json:"declared_mib,omitempty"` // ServerMiB during that time
 }
 
 var ownProcess = os.Getpid()

@@ -7,7 +7,7 @@ type goal struct {
 	title                 string
 	load, target, against string
 	ratio                 float64 // 0 where the ratio is only shown
-	tail                  bool    // of the p99.9 latency, which must stay below the ratio; otherwise of the rate
+	tail                  bool    // of the highest percentile of the latency, which must stay below the ratio; otherwise of the rate
 }
 
 // A goalSet is the goals that one command measures.
@@ -23,6 +23,7 @@ var goalSets = []goalSet{
 	{"baseline", "The other loads of the manual against the earlier build", baselineGoals()},
 	{"further", "Further goals", furtherGoals},
 	{"transactions", "Kafka's transactions, with Kafka's Go client on both", transactionGoals},
+	{"rabbitmq", "Against RabbitMQ, with its clients on both", rabbitMQGoals},
 }
 
 var mainGoals = []goal{
@@ -64,6 +65,17 @@ var transactionGoals = []goal{
 	{"Three nodes, defaults: only MetaQ syncs", "transactions", "kafka-3-sync", "kafka-3", 0, false},
 }
 
+var rabbitMQGoals = []goal{
+	{"A classic queue on one node, neither syncs", "queue-1k", "amqp-async", "rabbitmq", 1.5, false},
+	{"The same, only MetaQ syncs", "queue-1k", "amqp-sync", "rabbitmq", 0, false},
+	{"A quorum queue on three nodes, both sync", "queue-1k", "amqp-3-sync", "rabbitmq-3", 3, false},
+	{"p99 at 5,000 a second, one node", "queue-steady", "amqp-async", "rabbitmq", 1, true},
+	{"The same, three nodes", "queue-steady", "amqp-3-sync", "rabbitmq-3", 1, true},
+	{"Messages through many queues", "queues-many", "amqp-async", "rabbitmq", 0, false},
+	{"Temporary queues, one node", "queues-temporary", "amqp-async", "rabbitmq", 0, false},
+	{"The same, three nodes", "queues-temporary", "amqp-3-sync", "rabbitmq-3", 0, false},
+}
+
 // baselineGoals has the loads of the summary and of the latency chart that no main goal has.
 func baselineGoals() (list []goal) {
 	add := func(load, target string, tail bool) {
@@ -76,7 +88,7 @@ func baselineGoals() (list []goal) {
 		add(p.load, p.target, false)
 	}
 	for _, l := range loads {
-		if l.rate > 0 {
+		if l.rate > 0 && l.queues == noQueues {
 			add(l.name, "metaq-async", true)
 			add(l.name, "metaq-sync", true)
 		}

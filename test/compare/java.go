@@ -56,15 +56,23 @@ func driveJavaRocketMQ(ctx context.Context, j job) (measurement, error) {
 	return runJava(ctx, j, "RocketMQLoad", strings.Join(j.server.addrs, ";"))
 }
 
+func javaCommand(ctx context.Context, j job, class string, args ...string) *exec.Cmd {
+	options := []string{"-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-Duser.home=" + j.server.dir, "-Duser.language=en", "-Duser.country=US", "-cp", j.client, class}
+	cmd := exec.CommandContext(ctx, "java", append(options, args...)...)
+	cmd.Env, cmd.SysProcAttr = cleanEnvironment(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
 // runJava runs a load in a new JVM, which therefore warms up for as long as a server's does. Load.java describes arguments and output.
 func runJava(ctx context.Context, j job, class, servers string) (m measurement, err error) {
-	cmd := exec.CommandContext(ctx, "java", "-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-Duser.home="+j.server.dir, "-cp", j.client, class, servers, j.topic)
-	for _, number := range []any{j.load.producers, j.window, j.size, j.load.consume == meanwhile, j.maxUnread(), j.warm.Milliseconds(), j.duration.Milliseconds()} {
+	cmd := javaCommand(ctx, j, class, servers, j.topic)
+	for _, number := range []any{
+		j.load.producers, j.window, j.size, j.load.consume == meanwhile, j.maxUnread(), j.warm.Milliseconds(), j.duration.Milliseconds(), j.load.declares(j.options),
+	} {
 		cmd.Args = append(cmd.Args, fmt.Sprint(number))
 	}
 	var stderr bytes.Buffer
-	cmd.Env, cmd.Stderr = append(cleanEnvironment(), "NAMESRV_ADDR="+servers), &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Env, cmd.Stderr = append(cmd.Env, "NAMESRV_ADDR="+servers), &stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return m, err
@@ -73,12 +81,22 @@ func runJava(ctx context.Context, j job, class, servers string) (m measurement, 
 		return m, err
 	}
 	var messages int64
-	var cpu time.Duration
+	var cpu, declared time.Duration
+	var declaredMiB float64
 	lines := bufio.NewReader(out)
-	if _, err = fmt.Fscanf(lines, "begin\n"); err == nil {
+	if j.load.queues == manyQueues {
+		peak := watchMemory(j.server.processIDs()...)
+		_, err = fmt.Fscanf(lines, "declared %d\n", &declared)
+		declaredMiB = peak()
+	}
+	if err == nil {
+		_, err = fmt.Fscanf(lines, "begin\n")
+	}
+	if err == nil {
 		stop := startMeter(j.server, cmd.Process.Pid)
 		_, err = fmt.Fscanf(lines, "end %d %d\n", &messages, &cpu)
 		m = stop(messages, cpu)
+		m.Declared, m.DeclaredMiB = declared.Seconds(), declaredMiB
 	}
 	if err := errors.Join(err, cmd.Wait()); err != nil {
 		return m, fmt.Errorf("%s: %w: %.300s", class, err, &stderr)

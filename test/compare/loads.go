@@ -35,6 +35,22 @@ type load struct {
 	cold       bool     // the server's files leave the page cache before the backlog is read
 	others     int      // further topics, which get as many messages as the one that is read, and more while it is read
 	rate       int      // of all producers together, each second; the latency is then from the producer to the consumer
+	queues     queueing
+}
+
+// queueing says which AMQP queues a load uses.
+type queueing int
+
+const (
+	noQueues queueing = iota
+	oneQueue
+	manyQueues
+	temporaryQueues
+)
+
+// declares returns how many queues the load declares.
+func (l load) declares(o options) int {
+	return [...]int{oneQueue: 1, manyQueues: o.many, temporaryQueues: max(1, o.many/10)}[l.queues]
 }
 
 func (l load) headline() bool { return l.size > 0 }
@@ -54,6 +70,7 @@ var (
 	readers     = []string{"kafka", "metaq-async", "metaq-reuse"}
 	javaClients = []string{"java-kafka", "java-kafka-async", "java-async", "java-rocketmq", "java-kafka-3", "java-kafka-3-async"}
 	bothClients = []string{"kafka", "metaq-async", "kafka-async"}
+	amqpServers = []string{"amqp-async", "rabbitmq", "amqp-sync", "amqp-3-sync", "rabbitmq-3"}
 )
 
 var loads = []load{
@@ -76,6 +93,13 @@ var loads = []load{
 	},
 	{name: "steady-10k", title: "1 KiB at 10,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 10_000, targets: ownAndKafka},
 	{name: "steady-100k", title: "1 KiB at 100,000 a second, from producer to consumer", producers: 4, consume: meanwhile, size: 1024, rate: 100_000, targets: ownAndKafka},
+	{name: "queue-1k", title: "PerfTest, 1 KiB: a producer and a consumer of a queue", producers: 1, consume: meanwhile, size: 1024, queues: oneQueue, targets: amqpServers},
+	{name: "queue-steady", title: "PerfTest, 1 KiB at 5,000 a second", producers: 1, consume: meanwhile, size: 1024, rate: 5000, queues: oneQueue, targets: amqpServers},
+	{
+		name: "queues-many", title: "1 KiB: a producer and a consumer of many queues", producers: 1, consume: meanwhile, size: 1024, queues: manyQueues,
+		targets: []string{"amqp-async", "rabbitmq"},
+	},
+	{name: "queues-temporary", title: "Temporary queues are declared and deleted", size: 1024, queues: temporaryQueues, targets: amqpServers},
 
 	{name: "together", title: "Four asynchronous producers and a consumer", producers: 4, consume: meanwhile},
 	{name: "ordered", title: "Four asynchronous producers with keys, and a consumer", producers: 4, consume: meanwhile, keyed: true},

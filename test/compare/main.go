@@ -22,7 +22,7 @@ type options struct {
 	duration, warm  time.Duration
 	sustained       time.Duration
 	size, window    int
-	queues          int
+	queues, many    int
 	metaq, baseline string
 	against         string
 	json, read      string
@@ -43,6 +43,7 @@ func parseFlags(args []string) (options, error) {
 	f.IntVar(&o.size, "size", 100, "bytes of a body in a short run")
 	f.IntVar(&o.window, "window", 1024, "messages that an asynchronous producer has in flight")
 	f.IntVar(&o.queues, "queues", defaultQueues, "queues or partitions of a topic on each broker, where the system has them")
+	f.IntVar(&o.many, "many", 10_000, "queues of the load queues-many; queues-temporary has a tenth of them")
 	f.StringVar(&o.metaq, "metaq", "bin/metaq", "the program that is measured; it is also the load generator")
 	f.StringVar(&o.baseline, "baseline", "", "an earlier build of MetaQ, for the targets whose names begin with "+baselinePrefix)
 	f.StringVar(&o.against, "against", "metaq-async", "the target to which the tables of loads give ratios")
@@ -56,8 +57,8 @@ func parseFlags(args []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	case o.charts != "" && o.read == "":
 		return o, errors.New("-charts needs -read")
-	case o.rounds < 1 || min(o.duration, o.sustained) < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.warm < 0:
-		return o, errors.New("-rounds, -duration, -sustained, -window, -size and -queues must be positive, and -warm must not be negative")
+	case o.rounds < 1 || min(o.duration, o.sustained) < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.many < 1 || o.warm < 0:
+		return o, errors.New("-rounds, -duration, -sustained, -window, -size, -queues and -many must be positive, and -warm must not be negative")
 	}
 	_, err := choose("target", targets, o.against)
 	return o, err

@@ -22,6 +22,10 @@ func startForKafka(size int, durability string) func(context.Context, *server) e
 	return startNodes(size, "kafka", durability, []string{"--kafka-port=0"})
 }
 
+func startForAMQP(size int, durability string) func(context.Context, *server) error {
+	return startNodes(size, "amqp", durability, []string{"--amqp-port=0"})
+}
+
 // startNodes gives the clients the addresses of one listener.
 func startNodes(size int, listener, durability string, flags []string) func(context.Context, *server) error {
 	return func(ctx context.Context, s *server) error {

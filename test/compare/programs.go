@@ -20,9 +20,11 @@ const (
 	natsJS   = "NATS"
 	redisDB  = "Redis"
 	rocketMQ = "Apache RocketMQ"
+	rabbitMQ = "RabbitMQ"
 
 	kafkaJava    = "Kafka's Java client"
 	rocketMQJava = "RocketMQ's Java client"
+	perfTest     = "RabbitMQ's PerfTest"
 )
 
 const (
@@ -30,6 +32,7 @@ const (
 	natsVersion      = "v2.15.2"
 	rocketMQVersion  = "5.5.1"
 	rocketMQFallback = "5.5.0"
+	perfTestVersion  = "2.22.1"
 )
 
 // A program is a system's executable or class path, or the reason why there is none.
@@ -55,6 +58,10 @@ func findProgram(ctx context.Context, system string, o options) (program, error)
 		return javaClient(ctx, "KafkaLoad", kafkaVersion, "org.apache.kafka:kafka-clients:"+kafkaVersion, "org.slf4j:slf4j-nop:1.7.36")
 	case rocketMQJava:
 		return javaClient(ctx, "RocketMQLoad", rocketMQFallback, "org.apache.rocketmq:rocketmq-client:"+rocketMQFallback)
+	case rabbitMQ:
+		return findRabbitMQ(ctx)
+	case perfTest:
+		return javaClient(ctx, "QueueLoad", perfTestVersion, "com.rabbitmq:perf-test:"+perfTestVersion)
 	case natsJS:
 		return findNATS(ctx)
 	case redisDB:

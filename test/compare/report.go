@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -33,6 +34,9 @@ func (r record) String() string {
 		r.Round, r.Load, r.Target, thousands(r.Rate), r.ServerCPU, r.ServerMiB, r.ClientCPU, r.ClientMiB, 100*r.Others)
 	if r.P99 > 0 {
 		line += fmt.Sprintf("  p99 %.1f ms", r.P99/1000)
+	}
+	if r.Declared > 0 {
+		line += fmt.Sprintf("  declared in %.1f s with %.0f MiB", r.Declared, r.DeclaredMiB)
 	}
 	return line
 }
@@ -75,7 +79,9 @@ func runsOf(records []record, load, target string) (list runs) {
 }
 
 func rate(r record) float64 { return r.Rate }
-func tail(r record) float64 { return r.P999 }
+
+// tail is the highest percentile of the latency; PerfTest has no p99.9.
+func tail(r record) float64 { return cmp.Or(r.P999, r.P99) }
 
 func (list runs) values(of func(record) float64) (values sample) {
 	for _, r := range list {
@@ -148,9 +154,18 @@ func loadRows(records []record, l load, against string) [][]string {
 	if l.headline() {
 		rows[0] = append(rows[0], "Server + client, MiB")
 	}
+	switch l.queues {
+	case manyQueues:
+		rows[0] = append(rows[0], "Declaring, s", "Server meanwhile, MiB")
+	case temporaryQueues:
+		rows[0][1] = "Queues per second"
+	}
 	timed := slices.ContainsFunc(records, func(r record) bool { return r.Load == l.name && r.P50 > 0 })
 	if timed {
-		rows[0] = append(rows[0], "p50, ms", "p99, ms", "p99.9, ms")
+		rows[0] = append(rows[0], "p50, ms", "p99, ms")
+		if l.queues == noQueues {
+			rows[0] = append(rows[0], "p99.9, ms")
+		}
 	}
 	for _, t := range targets {
 		list := runsOf(records, l.name, t.name)
@@ -165,10 +180,17 @@ func loadRows(records []record, l load, against string) [][]string {
 			row = append(row, fmt.Sprintf("%.0f + %.0f",
 				list.values(func(r record) float64 { return r.ServerMiB }).median(), list.values(func(r record) float64 { return r.ClientMiB }).median()))
 		}
+		if l.queues == manyQueues {
+			row = append(row, list.values(func(r record) float64 { return r.Declared }).show(decimals),
+				list.values(func(r record) float64 { return r.DeclaredMiB }).show(thousands))
+		}
 		if timed {
 			ms := func(us float64) string { return decimals(us / 1000) }
-			row = append(row, ms(list.values(func(r record) float64 { return r.P50 }).median()),
-				ms(list.values(func(r record) float64 { return r.P99 }).median()), list.values(tail).show(ms))
+			row = append(row, ms(list.values(func(r record) float64 { return r.P50 }).median()))
+			if l.queues == noQueues {
+				row = append(row, ms(list.values(func(r record) float64 { return r.P99 }).median()))
+			}
+			row = append(row, list.values(tail).show(ms))
 		}
 		rows = append(rows, row)
 	}

@@ -22,6 +22,9 @@ import (
 // startLimit bounds the wait for a server, and for a new topic.
 const startLimit = 90 * time.Second
 
+// declareLimit is what each queue of a load adds to the limit of its run.
+const declareLimit = 100 * time.Millisecond
+
 // A server is the processes of one system, with their data folder.
 type server struct {
 	program   string
@@ -133,6 +136,12 @@ func (s *server) cpu() (sum time.Duration) {
 		sum += p.CPUTime()
 	}
 	return sum
+}
+
+// processCPU is the processor time of a running process.
+func processCPU(id int) time.Duration {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id)) // a process that has ended reports none
+	return ticks(stat[bytes.LastIndexByte(stat, ')')+1:], 11, 12)
 }
 
 // machineCPU is the processor time of all processes, and what the hypervisor took away.

@@ -106,6 +106,11 @@ var targets = withBaselines([]target{
 	{name: "java-kafka-3-async", system: metaQ, start: startForKafka(3, "async"), drive: driveJavaKafka, client: kafkaJava, loads: headlineOnly},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
 	{name: "classic-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: classicClient, loads: clusterLoads},
+	{name: "amqp-async", system: metaQ, start: startForAMQP(1, "async"), drive: driveAMQP, client: perfTest, loads: headlineOnly},
+	{name: "rabbitmq", system: rabbitMQ, start: startRabbitMQ(1), drive: driveAMQP, client: perfTest, loads: headlineOnly},
+	{name: "amqp-sync", system: metaQ, start: startForAMQP(1, "sync"), drive: driveAMQP, client: perfTest, loads: headlineOnly},
+	{name: "amqp-3-sync", system: metaQ, start: startForAMQP(3, "sync"), drive: driveAMQP, client: perfTest, loads: headlineOnly},
+	{name: "rabbitmq-3", system: rabbitMQ, start: startRabbitMQ(3), drive: driveAMQP, client: perfTest, loads: headlineOnly},
 })
 
 const baselinePrefix = "baseline-"

@@ -32,7 +32,7 @@ abstract class Load {
     /** Connects a producer, which calls done for each send: with null, or with the error. */
     abstract Sender producer(String servers, String topic, int number, Consumer<Throwable> done) throws Exception;
 
-    /** Reads all queues from their first message on, for ever. */
+    /** Reads all queues from their first message on, for ever. It may leave that to other threads. */
     abstract void consume(String servers, String topic, IntConsumer arrived) throws Exception;
 
     final void run(String[] args) throws Exception {
@@ -102,11 +102,11 @@ abstract class Load {
         return thread;
     }
 
-    private static long cpu() {
+    static long cpu() {
         return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
     }
 
-    private static void fail(Throwable error) {
+    static void fail(Throwable error) {
         error.printStackTrace();
         Runtime.getRuntime().halt(1);
     }
