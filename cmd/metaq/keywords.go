@@ -36,7 +36,7 @@ var keywordTable = map[string]keywords{
 	"dead-letter --reason": deadLetterReasons,
 	"import MECHANISM":     {mirrorcheck.Plain, mirrorcheck.ScramSHA256, mirrorcheck.ScramSHA512},
 	"message --reason":     deadLetterReasons,
-	"route --type":         {"direct", "fanout", "topic", "headers"},
+	"route --type":         {"direct", "fanout", "topic", "headers", "selector"},
 }
 
 var (

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/routing"
@@ -17,6 +18,7 @@ import (
 // openRouting needs the other use cases and n.access.
 func (n *Server) openRouting(messages *messaging.Service) *graph.Replica {
 	replica, log := graph.NewReplica(n.broker, n.access.Lookup), daemon.Throttle(n.log, refusedEvery)
+	replica.UseTypedHeaders(mapping.TypedHeaders)
 	n.forwarder = forwarder.New(n.router, replica, forwarder.Options{
 		Host: n.storeHostOf, Log: log, IsOrphan: func(ctx context.Context, q barrier.Question) bool { return n.manage.MayPass(ctx, q, nil) },
 	})

@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
@@ -12,6 +11,20 @@ import (
 )
 
 const reservedPrefix = "amq."
+
+// exchangeTypes has the types of exchanges under the names that clients use.
+var exchangeTypes = map[string]graph.Type{
+	"direct": graph.Direct, "fanout": graph.Fanout, "topic": graph.Topic, "headers": graph.Headers, "x-jms-topic": graph.Selector,
+}
+
+func typeName(t graph.Type) string {
+	for name, known := range exchangeTypes {
+		if known == t {
+			return name
+		}
+	}
+	return string(t)
+}
 
 // withoutLineEnds removes from the name of a queue or an exchange what RabbitMQ removes.
 var withoutLineEnds = strings.NewReplacer("\n", "", "\r", "").Replace
@@ -55,13 +68,13 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 	_, missing := client.Exchange(name)
 	a := mapping.Arguments{Table: m.Arguments}
 	want := graph.Exchange{
-		Name: name, Type: graph.Type(m.Type), Alternate: *cmp.Or(a.Name("alternate-exchange"), new("")),
+		Name: name, Type: exchangeTypes[m.Type], Alternate: *cmp.Or(a.Name("alternate-exchange"), new("")),
 		Declaration: graph.Declaration{Transient: !m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal},
 	}
 	switch {
 	case m.Passive:
 		return missing
-	case !slices.Contains(graph.Types, want.Type):
+	case want.Type == "":
 		return refuse(wire.PreconditionFailed, "unknown exchange type '%s'", m.Type)
 	case missing != nil && strings.HasPrefix(name, reservedPrefix):
 		return reservedName("exchange", name)
@@ -79,7 +92,7 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		name              string
 		received, current any
 	}{
-		{"type", want.Type, e.Type}, {"durable", m.Durable, !e.Declaration.Transient}, {"auto_delete", m.AutoDelete, e.Declaration.AutoDelete},
+		{"type", m.Type, typeName(e.Type)}, {"durable", m.Durable, !e.Declaration.Transient}, {"auto_delete", m.AutoDelete, e.Declaration.AutoDelete},
 		{"internal", m.Internal, e.Declaration.Internal}, {"alternate-exchange", want.Alternate, e.Alternate},
 	} {
 		if c.received != c.current {
@@ -113,6 +126,8 @@ func (ch *channel) bind(b *queues.Binding, args wire.Table) error {
 	source, err := ch.conn.client.Exchange(b.Source)
 	if err == nil && source.Type == graph.Headers {
 		err = mapping.MatchHeaders(b, args)
+	} else if err == nil && source.Type == graph.Selector {
+		err = mapping.MatchSelector(b, args)
 	}
 	if err != nil {
 		return err

@@ -23,7 +23,9 @@ var (
 	bindingTones = map[routing.State]ui.Tone{
 		routing.Active: ui.Good, routing.Starting: ui.Neutral, routing.Waiting: ui.Warn, routing.Paused: ui.Warn, routing.Stopped: ui.Bad, routing.AwaitingConsent: ui.Warn,
 	}
-	exchangeTypes = map[string]kit.Phrase{"direct": "Direct exchange", "fanout": "Fanout exchange", "topic": "Topic exchange", "headers": "Headers exchange"}
+	exchangeTypes = map[string]kit.Phrase{
+		"direct": "Direct exchange", "fanout": "Fanout exchange", "topic": "Topic exchange", "headers": "Headers exchange", "selector": "Selector exchange",
+	}
 )
 
 func shownNode(n graph.Node) string {

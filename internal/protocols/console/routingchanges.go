@@ -17,18 +17,22 @@ func (v *view) filterFields(old *graph.Filter) ([]ui.Field, graph.Filter) {
 		v.Field("Routing key", "key", old.Key).WithHint(v.T("From a direct exchange: the tag.")),
 		v.PairsField("Headers", "headers", old.Headers).WithHint(v.T("From a headers exchange: one name=value in each line. An empty value stands for any.")),
 		v.Toggle("One of the headers is enough", "any", old.Any),
+		v.Field("JMS selector", "selector", old.Selector).WithHint(v.T("From a selector exchange: the Erlang term that RabbitMQ's JMS client makes of a selector.")),
 	}
-	return fields, graph.Filter{Tags: v.Param("tags"), SQL: v.Param("sql"), Pattern: v.Param("pattern"), Key: v.Param("key"), Headers: v.AllPairs("headers"), Any: v.On("any")}
+	return fields, graph.Filter{
+		Tags: v.Param("tags"), SQL: v.Param("sql"), Pattern: v.Param("pattern"), Key: v.Param("key"), Headers: v.AllPairs("headers"), Any: v.On("any"),
+		Selector: v.Param("selector"),
+	}
 }
 
 // filterFieldsOf names the fields that the bindings of a source can have, if the caller may see its type.
 func (v *view) filterFieldsOf(source graph.Node) (fields []string, ok bool) {
 	name, isExchange := source.Exchange()
 	if !isExchange {
-		return []string{"tags", "sql", "pattern"}, true
+		return graph.FilterFields(""), true
 	}
 	e, err := v.Routing.Exchange(v.caller, name)
-	return map[graph.Type][]string{graph.Direct: {"key"}, graph.Topic: {"pattern"}, graph.Headers: {"headers", "any"}}[e.Type], err == nil
+	return graph.FilterFields(e.Type), err == nil
 }
 
 func (v *view) createBinding() (*action, error) {
@@ -120,7 +124,7 @@ func (v *view) createExchange() (*action, error) {
 	return &action{
 		title: v.T("Create an exchange"), back: at("routing", "exchanges"), undo: v.T("Delete the exchange."),
 		effect: v.T("An exchange passes messages on by its bindings, and stores none."),
-		fields: []ui.Field{v.Field("Name", "name", "").Needed(), v.Choice("Type", "type", "direct", v.NamedOptions(exchangeTypes, "direct", "topic", "fanout", "headers")...), v.alternateField("")},
+		fields: []ui.Field{v.Field("Name", "name", "").Needed(), v.Choice("Type", "type", "direct", v.NamedOptions(exchangeTypes, "direct", "topic", "fanout", "headers", "selector")...), v.alternateField("")},
 		do:     func() error { return errorOf(v.Routing.CreateExchange(v.ctx, v.caller, e)) },
 	}, nil
 }

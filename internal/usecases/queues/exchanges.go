@@ -90,6 +90,8 @@ type Binding struct {
 	// Headers and Any apply if the source is a headers exchange; see [graph.Filter].
 	Headers map[string]string
 	Any     bool
+	// Selector applies if the source is a selector exchange.
+	Selector string
 }
 
 // name is the same for equal bindings. Part of the on-disk format.
@@ -112,6 +114,8 @@ func (c *Client) Bind(ctx context.Context, b *Binding) error {
 		d.Pattern = b.RoutingKey
 	case graph.Headers:
 		d.Headers, d.Any = b.Headers, b.Any
+	case graph.Selector:
+		d.Selector = b.Selector
 	case graph.Fanout:
 	}
 	ends := []string{b.Source}

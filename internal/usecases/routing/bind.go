@@ -192,7 +192,7 @@ func (s *Service) activate(row *graph.Row) error {
 		return err
 	}
 	to, _, err := s.resolve(row.To)
-	if err == nil && !row.Declared { // clients may declare patterns and headers that match nothing
+	if err == nil && (!row.Declared || kind == graph.Selector) { // clients may declare patterns and headers that match nothing
 		err = row.Check(kind)
 	}
 	if err == nil {
@@ -269,8 +269,8 @@ func (s *Service) checkLimits(row *graph.Row, source graph.Type) error {
 	}
 	err := atLimit(size.Bindings, MaxBindings, "bindings")
 	switch {
-	case source == graph.Headers:
-		return cmp.Or(err, atLimit(size.FromNode, MaxFromHeaders, "bindings of a headers exchange"))
+	case source == graph.Headers, source == graph.Selector:
+		return cmp.Or(err, atLimit(size.FromNode, MaxFromHeaders, "bindings of a "+string(source)+" exchange"))
 	case source != "":
 		return cmp.Or(err, atLimit(size.WithKey, MaxFanOut, "bindings of an exchange with the same key"))
 	case row.Since != 0 && len(s.graph().Destinations(&graph.Binding{Row: *row})) > MaxRewound:

@@ -65,7 +65,7 @@ func (s *Service) Exchange(c *broker.Caller, name string) (Exchange, error) {
 // CheckExchange refuses a definition that is wrong in itself.
 func CheckExchange(e *graph.Exchange) error {
 	if !slices.Contains(graph.Types, e.Type) {
-		return invalid("%.60q is no type of exchange: use direct, fanout, topic or headers", e.Type)
+		return invalid("%.60q is no type of exchange: use direct, fanout, topic, headers or selector", e.Type)
 	}
 	if e.Alternate == e.Name && e.Name != "" {
 		return invalid("exchange %s cannot be its own alternate", quoted(e.Name))

@@ -33,7 +33,7 @@ func newExchangeCreate() *cobra.Command {
 		Use: "create EXCHANGE", Short: "Create an exchange, which passes messages on by its bindings and stores none",
 		Example: "  metaq route exchange create events --type topic --alternate unrouted",
 	}
-	kind := cmd.Flags().String("type", string(graph.Direct), "`TYPE` direct (by the tag), topic (by patterns of the tag), headers (by properties) or fanout (all)")
+	kind := cmd.Flags().String("type", string(graph.Direct), "`TYPE` direct (by the tag), topic (by patterns of the tag), headers (by properties), selector (by JMS selectors) or fanout (all)")
 	alternate := cmd.Flags().String("alternate", "", alternateUsage)
 	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		e := graph.Exchange{Name: exchangeName(c.Args[0]), Type: graph.Type(*kind), Alternate: exchangeName(*alternate)}

@@ -136,13 +136,21 @@ func ContentOf(d *queues.Delivery) Content {
 	return c
 }
 
+// encodedProperties finds the properties that the publisher of a stored message has encoded.
+func encodedProperties(stored []byte) (p wire.Properties, ok bool) {
+	encoded, ok := message.Property(stored, propertyEncoded)
+	if !ok {
+		return p, false
+	}
+	raw, undecodable := base64.StdEncoding.AppendDecode(nil, encoded)
+	p, err := wire.ParseProperties(raw)
+	return p, err == nil && undecodable == nil
+}
+
 // propertiesOf returns the properties that the publisher has encoded, or makes some for a message of another protocol.
 func propertiesOf(m *queues.Message) (p wire.Properties) {
-	if encoded, ok := message.Property(m.Properties, propertyEncoded); ok {
-		raw, undecodable := base64.StdEncoding.AppendDecode(nil, encoded)
-		if p, err := wire.ParseProperties(raw); err == nil && undecodable == nil {
-			return p
-		}
+	if encoded, ok := encodedProperties(m.Properties); ok {
+		return encoded
 	}
 	var headers []wire.Field
 	for name, value := range message.Properties(m.Properties) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/filter/jms"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -34,10 +35,29 @@ func MessageOf(properties []byte) Message {
 	return Message{Tag: tag, Properties: properties}
 }
 
-// condition is the compiled filter of a binding whose source is a topic.
+// TypedHeaders finds the headers that a protocol has stored with their types among the properties of a message. It returns nil if there are none.
+type TypedHeaders func(properties []byte) jms.Lookup
+
+// headers returns what selectors look at: the typed headers, or else the properties as texts.
+func (m *Message) headers(typed TypedHeaders) jms.Lookup {
+	if typed != nil {
+		if lookup := typed(m.Properties); lookup != nil {
+			return lookup
+		}
+	}
+	return func(name string) jms.Value {
+		if value, ok := message.Property(m.Properties, name); ok {
+			return jms.TextBytes(value)
+		}
+		return jms.Value{}
+	}
+}
+
+// condition is the compiled filter of a binding whose source is a topic or a selector exchange.
 type condition struct {
 	tags, sql filter.Filter
 	pattern   *trie // nil: any tag
+	selector  *jms.Selector
 }
 
 var parser filter.Parser
@@ -49,6 +69,11 @@ func compile(f *Filter) (c condition, err error) {
 	if f.SQL != "" {
 		if c.sql, err = parser.Parse([]byte(filter.TypeSQL92), []byte(f.SQL)); err != nil {
 			return c, refusal.New(refusal.BadExpression, "the SQL92 condition is wrong: %v", err)
+		}
+	}
+	if f.Selector != "" {
+		if c.selector, err = jms.Compile(f.Selector); err != nil {
+			return c, invalid("the selector is wrong: %v", err)
 		}
 	}
 	if f.Pattern != "" {
@@ -74,11 +99,16 @@ func (f *Filter) matchesHeaders(m *Message) bool {
 }
 
 // fieldsOf says which fields of a filter each type of exchange knows. The empty type stands for a topic.
-var fieldsOf = map[Type][]string{"": {"tags", "sql", "pattern"}, Direct: {"key"}, Topic: {"pattern"}, Headers: {"headers", "any"}}
+var fieldsOf = map[Type][]string{"": {"tags", "sql", "pattern"}, Direct: {"key"}, Topic: {"pattern"}, Headers: {"headers", "any"}, Selector: {"selector"}}
+
+// FilterFields names the fields of a filter that a type of exchange knows or, for "", a topic.
+func FilterFields(source Type) []string { return fieldsOf[source] }
 
 // Check refuses a filter that is wrong for a type of exchange or, for "", for a topic.
 func (f *Filter) Check(source Type) error {
-	given := map[string]bool{"tags": f.Tags != "", "sql": f.SQL != "", "pattern": f.Pattern != "", "key": f.Key != "", "headers": len(f.Headers) > 0, "any": f.Any}
+	given := map[string]bool{
+		"tags": f.Tags != "", "sql": f.SQL != "", "pattern": f.Pattern != "", "key": f.Key != "", "headers": len(f.Headers) > 0, "any": f.Any, "selector": f.Selector != "",
+	}
 	for _, field := range slices.Sorted(maps.Keys(given)) {
 		if known := fieldsOf[source]; given[field] && !slices.Contains(known, field) {
 			return invalid("the filter has the field %s, but the bindings of %s have %s", field, describeSource(source), describeFields(known))
@@ -91,6 +121,8 @@ func (f *Filter) Check(source Type) error {
 		return invalid("any needs headers")
 	case source == Topic && f.Pattern == "":
 		return invalid("the binding of a topic exchange needs a pattern; # matches all messages")
+	case source == Selector && f.Selector == "":
+		return invalid("the binding of a selector exchange needs a selector")
 	}
 	for name, value := range f.Headers {
 		if !message.ValidProperty(name, value+" ") {
@@ -136,7 +168,7 @@ func describeFields(fields []string) string {
 // String describes the filter for people. It is empty without conditions.
 func (f *Filter) String() string {
 	var parts []string
-	for _, p := range [][2]string{{"tags", f.Tags}, {"pattern", f.Pattern}, {"key", f.Key}, {"sql", f.SQL}} {
+	for _, p := range [][2]string{{"tags", f.Tags}, {"pattern", f.Pattern}, {"key", f.Key}, {"sql", f.SQL}, {"selector", f.selectorText()}} {
 		if p[1] != "" {
 			parts = append(parts, p[0]+": "+p[1])
 		}
@@ -151,6 +183,18 @@ func (f *Filter) String() string {
 		parts = append(parts, "all: "+strings.Join(headers, ", "))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// selectorText returns the selector as SQL, unless it is absent or wrong.
+func (f *Filter) selectorText() string {
+	if f.Selector == "" {
+		return ""
+	}
+	s, err := jms.Compile(f.Selector)
+	if err != nil {
+		return f.Selector
+	}
+	return s.String()
 }
 
 func invalid(format string, args ...any) error {

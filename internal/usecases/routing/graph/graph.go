@@ -52,6 +52,8 @@ type node struct {
 
 // Graph is the exchanges and bindings. It is safe for concurrent use.
 type Graph struct {
+	typed TypedHeaders // may be nil
+
 	mu        sync.RWMutex
 	nodes     map[Node]*node
 	sources   map[Node]struct{} // the topics among nodes
@@ -115,7 +117,7 @@ func (g *Graph) SetBinding(name string, row *Row, version uint64) {
 	if old != nil && old.ID == row.ID {
 		b.Copies = old.Copies
 	}
-	if b.From.IsTopic() {
+	if b.From.IsTopic() || b.Selector != "" {
 		b.condition, b.broken = compile(&b.Filter)
 	}
 	g.add(b)

@@ -34,19 +34,20 @@ type Type string
 
 // The types of exchanges.
 const (
-	Direct  Type = "direct"
-	Fanout  Type = "fanout"
-	Topic   Type = "topic"
-	Headers Type = "headers"
+	Direct   Type = "direct"
+	Fanout   Type = "fanout"
+	Topic    Type = "topic"
+	Headers  Type = "headers"
+	Selector Type = "selector"
 )
 
 // Types lists them all.
-var Types = []Type{Direct, Fanout, Topic, Headers}
+var Types = []Type{Direct, Fanout, Topic, Headers, Selector}
 
 // Exchange passes messages on to the destinations of its bindings, and stores none.
 type Exchange struct {
 	Name      string `json:"name"`
-	Type      Type   `json:"type" enum:"direct,fanout,topic,headers"`
+	Type      Type   `json:"type" enum:"direct,fanout,topic,headers,selector"`
 	Alternate string `json:"alternate,omitempty" doc:"The exchange that gets the messages which match no binding."`
 
 	Declaration Declaration `json:"declaration,omitzero" required:"false"`
@@ -63,12 +64,13 @@ type Declaration struct {
 
 // Filter selects the messages of a binding. All its conditions have to hold.
 type Filter struct {
-	Tags    string            `json:"tags,omitempty" doc:"For a topic: tags, joined by ||."`
-	SQL     string            `json:"sql,omitempty" doc:"For a topic: an SQL92 condition."`
-	Pattern string            `json:"pattern,omitempty" doc:"For a topic or a topic exchange: the words of the tag, with * for one and # for any number."`
-	Key     string            `json:"key,omitempty" doc:"For a direct exchange: the tag."`
-	Headers map[string]string `json:"headers,omitempty" doc:"For a headers exchange: the values of properties. An empty one stands for any."`
-	Any     bool              `json:"any,omitempty" doc:"One of the headers is enough."`
+	Tags     string            `json:"tags,omitempty" doc:"For a topic: tags, joined by ||."`
+	SQL      string            `json:"sql,omitempty" doc:"For a topic: an SQL92 condition."`
+	Pattern  string            `json:"pattern,omitempty" doc:"For a topic or a topic exchange: the words of the tag, with * for one and # for any number."`
+	Key      string            `json:"key,omitempty" doc:"For a direct exchange: the tag."`
+	Headers  map[string]string `json:"headers,omitempty" doc:"For a headers exchange: the values of properties. An empty one stands for any."`
+	Any      bool              `json:"any,omitempty" doc:"One of the headers is enough."`
+	Selector string            `json:"selector,omitempty" doc:"For a selector exchange: a JMS selector, as the Erlang term that RabbitMQ's JMS client makes of it."`
 }
 
 // Definition is what a user says about a binding.

@@ -27,6 +27,9 @@ func NewReplica(control *broker.Broker, users func(name string) (access.User, bo
 	return &Replica{control: control, users: users, graph: New()}
 }
 
+// UseTypedHeaders lets selectors see the types of headers. Call it before the replica is used.
+func (r *Replica) UseTypedHeaders(typed TypedHeaders) { r.graph.typed = typed }
+
 // Graph returns the graph with all changes that the node has applied.
 func (r *Replica) Graph() *Graph {
 	r.mu.Lock()

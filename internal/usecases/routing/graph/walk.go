@@ -1,5 +1,7 @@
 package graph
 
+import "github.com/metaqio/metaq/internal/filter/jms"
+
 // Path is a series of bindings from a source on. A [Walk] has one Path for each series.
 type Path struct {
 	Binding *Binding // the last one
@@ -42,6 +44,7 @@ type Walk struct {
 	patterns matcher
 
 	message *Message
+	headers jms.Lookup // of the message; nil until a selector needs them
 	number  int
 	matches []Match
 }
@@ -73,7 +76,9 @@ func (w *Walk) FromExchange(name string, m *Message) []Match {
 	return w.matches
 }
 
-func (w *Walk) begin(m *Message) { w.message, w.number, w.matches = m, w.number+1, w.matches[:0] }
+func (w *Walk) begin(m *Message) {
+	w.message, w.headers, w.number, w.matches = m, nil, w.number+1, w.matches[:0]
+}
 
 func (w *Walk) visitOf(n Node) *visit {
 	if w.visits[n] == nil {
@@ -128,7 +133,7 @@ func (w *Walk) exchange(n *node, by *Path) {
 	matched := false
 	followAll := func(list []*Binding) {
 		for _, b := range list {
-			if n.exchange.Type != Headers || b.matchesHeaders(w.message) {
+			if w.passes(n.exchange.Type, b) {
 				matched = true
 				w.follow(by, b)
 			}
@@ -151,10 +156,21 @@ func (w *Walk) exchange(n *node, by *Path) {
 		for _, key := range w.message.FurtherTags {
 			followKey([]byte(key))
 		}
-	case Fanout, Headers:
+	case Fanout, Headers, Selector:
 		followAll(n.out[""])
 	}
 	if !matched && n.exchange.Alternate != "" {
 		w.reach(w.visitOf(ExchangeNode(n.exchange.Alternate)), by)
 	}
+}
+
+// passes reports whether the message meets the conditions that a binding of an exchange has besides its key.
+func (w *Walk) passes(source Type, b *Binding) bool {
+	if source != Selector {
+		return source != Headers || b.matchesHeaders(w.message)
+	}
+	if w.headers == nil {
+		w.headers = w.message.headers(w.graph.typed)
+	}
+	return b.broken != nil || b.condition.selector != nil && b.condition.selector.Match(w.headers) // a broken one reports that it is stopped
 }
