@@ -313,6 +313,10 @@ var Table = slices.Concat([]Setting{
 		Help:    "Maximum `transaction.timeout.ms` of a Kafka producer. An open transaction holds up the consumers of its queues for that long at most.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.KafkaMaxTransactionTimeout }, time.Second, 7*24*time.Hour),
 	}, {
+		Name: "consumer-timeout", Group: "Limits", Default: "30m", Reloadable: true,
+		Help:    "How long a consumer of AMQP or STOMP may leave a message unacknowledged, unless its queue has `x-consumer-timeout`.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.ConsumerTimeout }, time.Second, 366*24*time.Hour),
+	}, {
 		Name: "max-transactional-ids", Group: "Limits", Default: "100000", Reloadable: true,
 		Help:    "Maximum transactional IDs of Kafka's producers. At the limit, an ID expires after an hour without use, and otherwise after seven days.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTransactionalIDs }, 1, 10_000_000),

@@ -57,6 +57,7 @@ func keyOf(r *popping.Receipt) leaseKey {
 type lease struct {
 	receipt   popping.Receipt
 	delivered time.Time
+	unlimited bool // maxRenewal does not apply: the consumers of work queues have a timeout of their own
 	missed    int // rounds in a row in which the client was absent
 }
 
@@ -121,7 +122,7 @@ func (s *Session) keep(r *popping.Request, got *broker.Received, left *atomic.Bo
 	for i := range got.Messages {
 		receipt := &got.Messages[i].Receipt
 		receipt.Flags |= popping.Renewed
-		s.leases.all[keyOf(receipt)] = lease{receipt: *receipt, delivered: now}
+		s.leases.all[keyOf(receipt)] = lease{receipt: *receipt, delivered: now, unlimited: r.WorkQueue}
 	}
 	return true
 }
@@ -178,7 +179,7 @@ func (l *leases) due(now time.Time) map[string][]popping.Receipt {
 	byShard := map[string][]popping.Receipt{}
 	for key, one := range l.all {
 		switch age := now.Sub(one.delivered); {
-		case age >= maxRenewal, one.missed >= renewalsEach:
+		case age >= maxRenewal && !one.unlimited, one.missed >= renewalsEach:
 			delete(l.all, key)
 		case age >= l.length/renewalsEach:
 			byShard[key.shard] = append(byShard[key.shard], one.receipt)

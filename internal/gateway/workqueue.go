@@ -14,6 +14,7 @@ var (
 	receiveWorkOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-work", Repeatable: true, Large: true}
 	requeueOp     = leader.Op[[]popping.Receipt, none]{Name: "requeue", Repeatable: true}
 	depthOp       = leader.Op[groupTopic, popping.Depth]{Name: "depth", Repeatable: true}
+	unleasedOp = leader.Op[groupTopic, []popping.Unleased]{Name: "unleased", Repeatable: true}
 	// A repeated purge would also take the messages that have arrived meanwhile.
 	purgeOp = leader.Op[groupTopic, int64]{Name: "purge-ready"}
 )
@@ -24,6 +25,9 @@ func (g *Gateway) handleWorkQueues() {
 	})
 	handle(g, depthOp, func(_ context.Context, b *broker.Broker, c *broker.Caller, in groupTopic) (popping.Depth, error) {
 		return b.Depth(c, in.Group, in.Topic)
+	})
+	handle(g, unleasedOp, func(_ context.Context, b *broker.Broker, c *broker.Caller, in groupTopic) ([]popping.Unleased, error) {
+		return b.Unleased(c, in.Group, in.Topic)
 	})
 	handle(g, purgeOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, in groupTopic) (int64, error) {
 		return b.PurgeReady(ctx, c, in.Group, in.Topic)
@@ -43,6 +47,11 @@ func (s *Session) Reread(ctx context.Context, shard string, receipts []popping.R
 // Depth is [popping.Service.Depth] at a shard.
 func (s *Session) Depth(ctx context.Context, shard, group, topic string) (popping.Depth, error) {
 	return call(ctx, s, depthOp, shard, groupTopic{group, topic})
+}
+
+// Unleased is [popping.Service.Unleased] at a shard.
+func (s *Session) Unleased(ctx context.Context, shard, group, topic string) ([]popping.Unleased, error) {
+	return call(ctx, s, unleasedOp, shard, groupTopic{group, topic})
 }
 
 // PurgeReady is [popping.Service.Purge] at a shard.

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/amqp"
@@ -13,6 +15,7 @@ import (
 func (n *Server) openQueues(g *gateway.Gateway, replica *graph.Replica) {
 	n.queues = queues.New(queues.Options{
 		Router: n.router, Gateway: g, Manage: n.manage, Routing: n.routing, Graph: replica, Log: daemon.Throttle(n.log, refusedEvery),
+		AckTimeout: func() time.Duration { return n.settings().ConsumerTimeout },
 	})
 }
 

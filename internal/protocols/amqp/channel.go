@@ -36,6 +36,7 @@ type channel struct {
 	lastTag   uint64
 	unsettled list.List // of *unsettled, by tag
 	byTag     map[uint64]*list.Element
+	timeout ackTimeout
 }
 
 func newChannel(c *connection, number uint16) *channel {
@@ -215,13 +216,14 @@ func (ch *channel) end() {
 	}
 	ch.ended = true
 	ch.incoming.release()
+	ch.abandonTransaction()
 	ch.stopConsumers()
 	ch.awaitStored()
 	ch.mu.Lock()
 	ch.closed = true
 	ch.mu.Unlock()
+	ch.stopTimeout()
 	ch.tasks.Wait()
-	ch.abandonTransaction()
 	_ = ch.settle(0, true, queues.Requeue) // it fails only for an unknown tag
 	ch.settler.wait()
 }

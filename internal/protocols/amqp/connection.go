@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/panics"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
@@ -43,9 +44,13 @@ type connection struct {
 	frameMax        uint32
 	channelMax      int
 	wantsCancel     bool
+	wantsBlocked bool
 	changesPrefetch bool // Celery expects basic.qos to apply to running consumers
 
 	decoder  wire.Decoder
+	// unfinished has the memory of the messages that are incomplete or uncommitted. As one request, those never wait for each other.
+	unfinished *memory.Reservation
+	blocked blockedChannels
 	channels map[uint16]*channel
 	frames   atomic.Uint64 // doubled count of the frames that were read; odd while the reader works on one
 	closing  atomic.Bool   // the server has sent connection.close
@@ -96,9 +101,11 @@ func (c *connection) openAndRead(abort context.CancelFunc) error {
 		return err
 	}
 	defer held.Release()
+	c.unfinished = held.Memory
 	defer func() {
 		defer panics.AfterFunc(c.server.opts.Listener.Log, cleanUpTime, abort).Stop()
 		for _, ch := range c.channels {
+			ch.abandonTransaction()
 			ch.stopConsumers()
 		}
 		for _, ch := range c.channels {

@@ -1,10 +1,13 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"math"
+	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
@@ -31,10 +34,12 @@ type consumer struct {
 	queue        *queues.Queue
 	tag          string
 	noAck        bool
+	ackTimeout   time.Duration // 0: that of the queue
 	subscription *queues.Subscription
 	stop         context.CancelFunc
 	wake         chan struct{} // its credit may have grown
 	done         chan struct{}
+	wasCancelled atomic.Bool // by the client, which may still settle its messages
 
 	credit credit // guarded by the channel's lock
 }
@@ -86,6 +91,11 @@ func (ch *channel) returnCredit(deliveries []*unsettled) {
 }
 
 func (ch *channel) consume(m *wire.BasicConsume) error {
+	a := mapping.Arguments{Table: m.Arguments}
+	priority, timeout := cmp.Or(a.Number("x-priority", math.MinInt32, math.MaxInt32), new(int64)), a.Number("x-consumer-timeout", 1, math.MaxInt32)
+	if a.Err != nil {
+		return a.Err
+	}
 	q, err := ch.queueToConsume(m)
 	if err != nil {
 		return err
@@ -94,8 +104,12 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 	if c.tag == "" {
 		c.tag = reservedPrefix + "ctag-" + rand.Text()
 	}
+	if timeout != nil {
+		c.ackTimeout = time.Duration(*timeout) * time.Millisecond
+	}
 	ch.mu.Lock()
 	taken, existing := ch.consumers[c.tag] != nil, len(ch.consumers)
+	described := queues.Consumer{Tag: c.tag, Prefetch: ch.prefetch, Priority: int32(*priority), Sole: m.Exclusive}
 	ch.mu.Unlock()
 	if taken {
 		return refuse(wire.NotAllowed, "attempt to reuse consumer tag '%s'", c.tag)
@@ -103,7 +117,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 		return refuse(wire.NotAllowed, "the channel has reached the limit of %d consumers", maxConsumers)
 	}
 	ctx, stop := context.WithCancel(ch.conn.ContextUntilDisconnect())
-	if c.subscription, ctx, err = ch.conn.client.Subscribe(ctx, q, m.Exclusive); err != nil {
+	if c.subscription, ctx, err = ch.conn.client.Subscribe(ctx, q, described); err != nil {
 		stop()
 		return err
 	}
@@ -119,14 +133,7 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 }
 
 func (ch *channel) queueToConsume(m *wire.BasicConsume) (*queues.Queue, error) {
-	a := mapping.Arguments{Table: m.Arguments}
-	if priority := a.Number("x-priority", math.MinInt32, math.MaxInt32); priority != nil && *priority != 0 {
-		a.Unsupported("x-priority")
-	}
-	switch {
-	case a.Err != nil:
-		return nil, a.Err
-	case m.Queue == directReplyTo:
+	if m.Queue == directReplyTo {
 		return ch.declareReplyQueue(m)
 	}
 	return ch.queue(m.Queue)
@@ -138,6 +145,7 @@ func (ch *channel) cancel(m *wire.BasicCancel) error {
 	delete(ch.consumers, m.ConsumerTag)
 	ch.mu.Unlock()
 	if c != nil {
+		c.wasCancelled.Store(true)
 		c.stop()
 		<-c.done
 	}
@@ -167,8 +175,12 @@ func (c *consumer) run(ctx context.Context) {
 	}
 	if errors.Is(err, queues.ErrQueueDeleted) || errors.Is(context.Cause(ctx), queues.ErrQueueDeleted) {
 		c.announceEnd()
+		return
 	} else if err != nil {
 		ch.failLater(err, wire.IDBasicConsume)
+	}
+	if c.queue.Settings.SingleActive && !c.wasCancelled.Load() { // its messages must be in their places before the next consumer begins
+		ch.requeueNow(func(u *unsettled) bool { return u.consumer == c })
 	}
 }
 
@@ -278,7 +290,9 @@ func (ch *channel) track(d *queues.Delivery, c *consumer, noAck bool) uint64 {
 	ch.lastTag++
 	d.Forget()
 	if !noAck {
-		ch.byTag[ch.lastTag] = ch.unsettled.PushBack(&unsettled{d, ch.lastTag, c})
+		u := &unsettled{d, ch.lastTag, c, time.Now()}
+		ch.byTag[ch.lastTag] = ch.unsettled.PushBack(u)
+		ch.watchTimeout(u)
 	}
 	return ch.lastTag
 }

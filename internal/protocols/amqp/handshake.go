@@ -25,6 +25,7 @@ const rabbitVersion = "4.2.0"
 
 var capabilities = []string{
 	"publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify", "authentication_failure_close", "per_consumer_qos",
+	"connection.blocked", "consumer_priorities", "direct_reply_to",
 }
 
 var errOtherProtocol = errors.New("it does not begin with the header of AMQP 0-9-1")
@@ -172,6 +173,7 @@ func (c *connection) updateSecret(method wire.MethodID) error {
 func (c *connection) learnAbout(client wire.Table) {
 	offered, _ := client.Get("capabilities").Table()
 	c.wantsCancel, _ = offered.Get("consumer_cancel_notify").Bool()
+	c.wantsBlocked, _ = offered.Get("connection.blocked").Bool()
 	product, _ := client.Get("product").Text()
 	c.changesPrefetch = product == "py-amqp"
 }

@@ -10,11 +10,16 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
+// maxUnfinishedSizes bounds the incomplete and uncommitted messages of a connection, as a multiple of max-message-bytes.
+const maxUnfinishedSizes = 16
+
 // incoming is the message that a channel is reading.
 type incoming struct {
 	active  bool // basic.publish has come
 	method  wire.BasicPublish
-	header  *frontend.Frame // nil until it has come; its reservation covers the whole message
+	header  *frontend.Frame // nil until it has come
+	unfinished *memory.Reservation // the connection's, which has reserved bytes for the message
+	reserved int64
 	content wire.ContentHeader
 	body    []byte
 }
@@ -23,7 +28,17 @@ func (in *incoming) release() {
 	if in.header != nil {
 		in.header.Release()
 	}
+	in.unfinished.Give(in.reserved)
 	*in = incoming{}
+}
+
+// finish moves the message's memory from the connection to its own request.
+func (in *incoming) finish() {
+	if in.reserved > 0 {
+		in.header.Memory.Add(in.reserved)
+		in.unfinished.Give(in.reserved)
+		in.reserved = 0
+	}
 }
 
 func (ch *channel) expectsHeader() bool { return ch.incoming.active && ch.incoming.header == nil }
@@ -47,15 +62,30 @@ func (ch *channel) readHeader(raw frontend.Frame, payload []byte) (err error) {
 	if size > uint64(limit) {
 		return refuse(wire.PreconditionFailed, "message size %d is larger than configured max size %d (max-message-bytes)", size, limit)
 	}
-	if size == 0 {
+	if bytes := frameCopies * int64(size); bytes > memory.Free/2 || ch.transaction != nil {
+		err = ch.reserve(bytes+frameCopies*int64(len(payload)), limit)
+	}
+	if err == nil && size == 0 {
 		return ch.finishMessage()
 	}
-	if err := raw.Memory.Take(ch.conn.ContextUntilDisconnect(), frameCopies*int64(size)); errors.Is(err, memory.ErrExhausted) {
+	return err
+}
+
+// reserve takes the memory of the incoming message.
+func (ch *channel) reserve(bytes int64, maxMessageBytes int) error {
+	in, held := &ch.incoming, ch.conn.unfinished
+	if limit := int64(maxMessageBytes) * maxUnfinishedSizes; held.Bytes()+bytes > frameCopies*limit {
+		return refuse(wire.PreconditionFailed, "the incomplete and uncommitted messages of a connection may have %d bytes, which is %d times max-message-bytes",
+			limit, maxUnfinishedSizes)
+	}
+	in.header.Memory.Give(in.header.Memory.Bytes())
+	if err := held.Take(ch.conn.ContextUntilDisconnect(), bytes); errors.Is(err, memory.ErrExhausted) {
 		return refuse(wire.ResourceError, "%v", err)
 	} else if err != nil {
 		return err
 	}
-	raw.Memory.Transfer(int(size))
+	in.unfinished, in.reserved = held, bytes
+	held.Transfer(int(bytes / frameCopies)) // a client that stalls loses its connection if others need the memory
 	return nil
 }
 
@@ -79,7 +109,6 @@ func (ch *channel) readBody(f wire.Frame) error {
 	if uint64(len(in.body)) < in.content.BodySize {
 		return nil
 	}
-	in.header.Memory.Transferred()
 	return ch.finishMessage()
 }
 
@@ -102,43 +131,49 @@ func (ch *channel) finishMessage() error {
 	if err != nil {
 		return err
 	}
-	if ch.publisher == nil {
-		ch.publisher = ch.conn.client.NewPublisher(ch.conn.work)
-	}
-	routed, err := ch.publisher.Route(m)
+	routed, err := ch.openPublisher().Route(m)
 	if err != nil {
 		return err
 	}
 	p := &publication{*in, routed}
 	*in = incoming{}
 	if ch.transaction != nil {
-		return ch.transaction.add(p, ch.conn.server.opts.Listener.Gateway.Catalog().Config().MaxMessageBytes)
+		return ch.transaction.add(p)
 	}
 	var tag uint64
 	if ch.confirms {
 		ch.published++
 		tag = ch.published
 	}
-	ch.publish(p, func(err error) { ch.report(tag, err) })
+	p.finish()
+	ch.returnIfUnroutable(p)
+	ch.publisher.Publish(p.routed, func(err error) {
+		p.release()
+		ch.report(tag, err)
+	})
 	return nil
 }
 
-// publish returns a message that has no destination, and stores any other.
-func (ch *channel) publish(p *publication, done func(error)) {
-	if p.method.Mandatory && p.routed.IsEmpty() {
-		returned := &wire.BasicReturn{Code: wire.NoRoute, Text: wire.NoRoute.String(), Exchange: p.method.Exchange, RoutingKey: p.method.RoutingKey}
-		ch.mu.Lock()
-		if !ch.closed {
-			ch.conn.out.add(false, func(b []byte) []byte {
-				return wire.AppendContent(appendMethod(b, ch.number, returned), ch.number, p.content.Properties, p.body, ch.conn.frameMax)
-			})
-		}
-		ch.mu.Unlock()
+func (ch *channel) openPublisher() *queues.Publisher {
+	if ch.publisher == nil {
+		ch.publisher = ch.conn.client.NewPublisher(ch.conn.work)
+		ch.publisher.WaitForSpace(func(why error) bool { return ch.conn.reportBlocked(ch.number, why) })
 	}
-	ch.publisher.Publish(p.routed, func(err error) {
-		p.release()
-		done(err)
-	})
+	return ch.publisher
+}
+
+func (ch *channel) returnIfUnroutable(p *publication) {
+	if !p.method.Mandatory || !p.routed.IsEmpty() {
+		return
+	}
+	returned := &wire.BasicReturn{Code: wire.NoRoute, Text: wire.NoRoute.String(), Exchange: p.method.Exchange, RoutingKey: p.method.RoutingKey}
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	if !ch.closed {
+		ch.conn.out.add(false, func(b []byte) []byte {
+			return wire.AppendContent(appendMethod(b, ch.number, returned), ch.number, p.content.Properties, p.body, ch.conn.frameMax)
+		})
+	}
 }
 
 // report tells the client the result of a message. A tag of 0 says that the channel has no confirms.

@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
@@ -16,6 +17,7 @@ type unsettled struct {
 	*queues.Delivery
 	tag      uint64
 	consumer *consumer // nil for basic.get
+	since time.Time
 }
 
 // settlement is the client's decision about some deliveries.
@@ -102,6 +104,31 @@ func (ch *channel) recover(requeue, noWait bool) error {
 	return ch.reply(noWait, &wire.BasicRecoverOK{})
 }
 
+func deliveriesOf(list []*unsettled) []*queues.Delivery {
+	deliveries := make([]*queues.Delivery, len(list))
+	for i, u := range list {
+		deliveries[i] = u.Delivery
+	}
+	return deliveries
+}
+
+// requeueNow returns some unsettled messages of a channel that is ending, without the goroutine that reads.
+func (ch *channel) requeueNow(selects func(*unsettled) bool) {
+	var taken []*unsettled
+	ch.mu.Lock()
+	for e := ch.unsettled.Front(); e != nil; {
+		u, next := e.Value.(*unsettled), e.Next()
+		if selects(u) {
+			ch.unsettled.Remove(e)
+			delete(ch.byTag, u.tag)
+			taken = append(taken, u)
+		}
+		e = next
+	}
+	ch.mu.Unlock()
+	_ = ch.conn.client.Settle(ch.conn.work, queues.Requeue, deliveriesOf(taken)) // else they come again when their leases end
+}
+
 // settler stores the settlements of a channel in order. Those that arrive during a request share the next one.
 type settler struct {
 	channel *channel
@@ -144,11 +171,7 @@ func (s *settler) run() {
 	ch := s.channel
 	for round := s.takePending(); len(round) > 0; round = s.takePending() {
 		for _, one := range round {
-			deliveries := make([]*queues.Delivery, len(one.deliveries))
-			for i, u := range one.deliveries {
-				deliveries[i] = u.Delivery
-			}
-			if err := ch.conn.client.Settle(ch.conn.work, one.outcome, deliveries); err != nil {
+			if err := ch.conn.client.Settle(ch.conn.work, one.outcome, deliveriesOf(one.deliveries)); err != nil {
 				ch.failLater(err, wire.IDBasicAck)
 			}
 			if one.outcome != queues.Acknowledge {

@@ -8,26 +8,21 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
-// The limits of a transaction, whose messages wait in memory.
-const (
-	maxTransactionMessages = 100_000
-	maxTransactionSizes    = 8 // times max-message-bytes
-)
+// maxTransactionMessages bounds a transaction, whose messages wait in memory. See also maxUnfinishedSizes.
+const maxTransactionMessages = 100_000
 
 // transaction is what a channel has published and settled since its last commit.
 type transaction struct {
 	messages []*publication
-	bytes    int
 	settled  []settlement
 }
 
 var errNotTransactional = refuse(wire.PreconditionFailed, "channel is not transactional")
 
-func (t *transaction) add(p *publication, maxMessageBytes int) error {
-	t.messages, t.bytes = append(t.messages, p), t.bytes+len(p.body)+len(p.content.Properties.Bytes())
-	if limit := maxTransactionSizes * maxMessageBytes; t.bytes > limit || len(t.messages) > maxTransactionMessages {
-		return refuse(wire.PreconditionFailed, "a transaction may have %d messages and %d bytes, which is %d times max-message-bytes",
-			maxTransactionMessages, limit, maxTransactionSizes)
+func (t *transaction) add(p *publication) error {
+	t.messages = append(t.messages, p)
+	if len(t.messages) > maxTransactionMessages {
+		return refuse(wire.PreconditionFailed, "a transaction may have %d messages", maxTransactionMessages)
 	}
 	return nil
 }
@@ -40,27 +35,39 @@ func (ch *channel) beginTransactions() error {
 	return ch.reply(false, &wire.TxSelectOK{})
 }
 
-// commit stores the messages and then the acknowledgements. As in RabbitMQ, a commit that fails may have stored some of them.
+// commit stores the messages with the acknowledgements, and then the rejections. If it fails, the channel ends and requeues what is left.
 func (ch *channel) commit() error {
 	t := ch.transaction
 	if t == nil {
 		return errNotTransactional
 	}
-	var failure error
+	var messages []queues.Routed
+	var acknowledged []*unsettled
 	for _, p := range t.messages {
-		ch.publish(p, func(err error) { failure = cmp.Or(failure, err) })
-	}
-	t.messages, t.bytes = nil, 0
-	ch.awaitStored()
-	if errors.Is(failure, queues.ErrFull) {
-		return refuse(wire.PreconditionFailed, "partial tx completion: %v", failure)
-	} else if failure != nil {
-		return failure
+		p.finish()
+		ch.returnIfUnroutable(p)
+		messages = append(messages, p.routed)
 	}
 	for _, s := range t.settled {
-		ch.store(s)
+		if s.outcome == queues.Acknowledge {
+			acknowledged = append(acknowledged, s.deliveries...)
+		}
 	}
-	t.settled = nil
+	if err := ch.openPublisher().Commit(messages, deliveriesOf(acknowledged)); errors.Is(err, queues.ErrFull) {
+		return refuse(wire.PreconditionFailed, "partial tx completion: %v", err)
+	} else if err != nil {
+		return err
+	}
+	ch.transaction = &transaction{}
+	for _, p := range t.messages {
+		p.release()
+	}
+	ch.returnCredit(acknowledged)
+	for _, s := range t.settled {
+		if s.outcome != queues.Acknowledge {
+			ch.store(s)
+		}
+	}
 	ch.awaitStored()
 	return ch.reply(false, &wire.TxCommitOK{})
 }

@@ -56,7 +56,8 @@ func NewConn(raw net.Conn) *Conn { return &Conn{Conn: raw, input: bufio.NewReade
 
 // Open runs the handshake, and opens channel 1.
 func (c *Conn) Open(o Options) error {
-	capabilities, _ := wire.NewTable(wire.Field{Name: "consumer_cancel_notify", Value: wire.BoolValue(true)})
+	capabilities, _ := wire.NewTable(wire.Field{Name: "consumer_cancel_notify", Value: wire.BoolValue(true)},
+		wire.Field{Name: "connection.blocked", Value: wire.BoolValue(true)})
 	properties, _ := wire.NewTable(
 		wire.Field{Name: "capabilities", Value: wire.TableValue(capabilities)}, wire.Field{Name: "product", Value: wire.StringValue(o.Product)})
 	if err := c.SendBytes([]byte(wire.ProtocolHeader)); err != nil {

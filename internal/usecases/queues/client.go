@@ -28,12 +28,12 @@ type Client struct {
 
 	mu       sync.Mutex       // guards the following
 	consumer *gateway.Session // renews the leases; nil until the client receives
-	claims   map[string]bool  // the topics of its exclusive queues
+	claims   map[string]uint64 // the uses of its exclusive queues, by topic
 }
 
 // Connect begins a client, which has to be closed.
 func (s *Service) Connect(id broker.Identity, host string) *Client {
-	return &Client{s: s, caller: &broker.Caller{Identity: id}, host: host, connection: rand.Text(), claims: map[string]bool{}}
+	return &Client{s: s, caller: &broker.Caller{Identity: id}, host: host, connection: rand.Text(), claims: map[string]uint64{}}
 }
 
 // Close deletes the client's exclusive queues, and stops renewing its leases. No other method may run meanwhile or afterwards.
@@ -112,12 +112,12 @@ func (c *Client) DeclareQueue(ctx context.Context, d Definition) (*Queue, error)
 func (c *Client) claim(ctx context.Context, topic string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.claims[topic] {
+	if c.claims[topic] != 0 {
 		return nil
 	}
-	err := c.s.acquire(ctx, useKey{Topic: topic, Connection: c.connection}, false)
+	serial, err := c.s.acquire(ctx, useKey{Topic: topic, Connection: c.connection}, Consumer{})
 	if err == nil {
-		c.claims[topic] = true
+		c.claims[topic] = serial
 	}
 	return err
 }
@@ -126,9 +126,9 @@ func (c *Client) claim(ctx context.Context, topic string) error {
 func (c *Client) unclaim(ctx context.Context, topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.claims[topic] {
+	if serial := c.claims[topic]; serial != 0 {
 		delete(c.claims, topic)
-		c.s.release(ctx, useKey{Topic: topic, Connection: c.connection})
+		c.s.release(ctx, serial)
 	}
 }
 

@@ -54,6 +54,14 @@ func (d *Delivery) mustLeave(ms int64) Reason {
 	return ""
 }
 
+// AckTimeout returns how long a consumer may keep a message of a queue unsettled. The protocol enforces it.
+func (c *Client) AckTimeout(q *Queue) time.Duration {
+	if ms := q.Settings.AckTimeout; ms != nil {
+		return milliseconds(*ms)
+	}
+	return c.s.opts.AckTimeout()
+}
+
 // Forget drops the content of a message that has been written to its consumer, so that unsettled messages take little memory.
 func (d *Delivery) Forget() { d.Message = Message{} }
 
@@ -64,9 +72,10 @@ func popRequest(q *Queue, limit int) *popping.Request {
 
 func (s *Service) now() int64 { return s.control.Records.Now().UnixMilli() }
 
-// receive leases messages, and discards those that may not be delivered. again says that it has discarded all.
-func (c *Client) receive(ctx context.Context, q *Queue, limit int, wait time.Duration) (list []*Delivery, again bool, _ error) {
-	r, began := popRequest(q, limit), c.s.now()
+// receive leases messages, and discards those that may not be delivered. again says that it has discarded all. began is when a consumer has
+// begun to wait, or 0.
+func (c *Client) receive(ctx context.Context, q *Queue, limit int, wait time.Duration, began int64) (list []*Delivery, again bool, _ error) {
+	r := popRequest(q, limit)
 	r.Renew, r.Wait = true, wait
 	got, err := c.session().Receive(ctx, "", r)
 	if !c.s.exists(q) { // the messages may be those of a later queue
@@ -83,7 +92,7 @@ func (c *Client) receive(ctx context.Context, q *Queue, limit int, wait time.Dur
 	now := c.s.now()
 	list = slices.DeleteFunc(deliveriesOf(q, &got), func(d *Delivery) bool {
 		at := now
-		if wait > 0 && d.Attempts == 0 { // a message that has arrived for a waiting consumer has not waited itself
+		if began > 0 && d.Attempts == 0 { // a message that has arrived for a waiting consumer has not waited itself
 			at = began - 1
 		}
 		reason := d.mustLeave(at)
@@ -121,7 +130,7 @@ func (c *Client) Get(ctx context.Context, q *Queue) (_ *Delivery, rest int64, _ 
 		}
 	}
 	for {
-		switch list, again, err := c.receive(ctx, q, 1, 0); {
+		switch list, again, err := c.receive(ctx, q, 1, 0, 0); {
 		case len(list) > 0:
 			rest, _ = c.s.ready(ctx, q) // the message is worth more than the count
 			return list[0], rest, nil

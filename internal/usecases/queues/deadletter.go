@@ -34,6 +34,7 @@ type Death struct {
 	Time       int64  `json:"time"` // ms
 	Exchange   string `json:"exchange"`
 	RoutingKey string `json:"routing_key"`
+	OpenKeys   []string `json:"open_keys,omitempty"` // see [Message]
 	Expiration *int64 `json:"expiration,omitempty"` // ms, which the message had
 	First      bool   `json:"first,omitempty"`      // no death was earlier
 }
@@ -48,7 +49,7 @@ func parseDeaths(text []byte) (deaths []Death) {
 // dead returns the message that is published for a delivery which leaves its queue.
 func (d *Delivery) dead(reason Reason, now int64) *Message {
 	m, to := d.Message, d.Queue.Settings.DeadLetters
-	death := Death{d.Queue.Name, reason, 0, now, m.Exchange, m.RoutingKey, m.Expiration, len(m.Deaths) == 0}
+	death := Death{d.Queue.Name, reason, 0, now, m.Exchange, m.RoutingKey, m.FurtherKeys[:m.OpenKeys], m.Expiration, len(m.Deaths) == 0}
 	earlier := slices.Clone(m.Deaths)
 	if i := slices.IndexFunc(earlier, func(e Death) bool { return e.Queue == death.Queue && e.Reason == reason }); i >= 0 {
 		death = earlier[i]
@@ -58,7 +59,10 @@ func (d *Delivery) dead(reason Reason, now int64) *Message {
 	}
 	death.Count++
 	m.Deaths, m.Expiration, m.Properties = slices.Insert(earlier, 0, death), nil, withoutServerProperties(m.Properties)
-	m.Exchange, m.RoutingKey = to.Exchange, *cmp.Or(to.RoutingKey, &m.RoutingKey)
+	m.Exchange = to.Exchange
+	if to.RoutingKey != nil {
+		m.RoutingKey, m.FurtherKeys, m.OpenKeys = *to.RoutingKey, nil, 0
+	}
 	return &m
 }
 

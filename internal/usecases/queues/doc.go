@@ -7,8 +7,11 @@
 //
 // # Who uses a queue
 //
-// The leader of the control shard counts consumers and owners in its memory. Each node reports the changes of its own counts, and that it is
-// alive. A new leader gets all counts again. It deletes no unused queue until the nodes have had the time to report.
+// The leader of the control shard knows consumers and owners in its memory. Each node reports the changes of its own ones, and that it is
+// alive. A new leader gets them all again. It deletes no unused queue until the nodes have had the time to report.
+//
+// Where a queue has a single active consumer, or has had consumers with priorities, that leader also gives turns: a consumer asks before each
+// receive, and waits for messages without taking them. Other queues do not pay for that.
 //
 // # Expiry, lengths and dead letters
 //

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +21,8 @@ const (
 	propertyRoutingKey = OwnPrefix + "ROUTING_KEY" // likewise
 	propertyExpiration = OwnPrefix + "EXPIRATION"  // ms
 	propertyPriority   = OwnPrefix + "PRIORITY"
-	propertyDeaths     = OwnPrefix + "DEATHS" // JSON
+	propertyDeaths     = OwnPrefix + "DEATHS"       // JSON
+	propertyKeys       = OwnPrefix + "FURTHER_KEYS" // as the query of a URL, with the names open and blind
 )
 
 // OwnPrefix begins the names of MetaQ's own properties.
@@ -29,8 +31,9 @@ const OwnPrefix = "METAQ_"
 // Message is a message as exchanges and queues know it.
 type Message struct {
 	Exchange, RoutingKey string
-	FurtherKeys          []string // by which it is routed too; they are not stored
-	FurtherHeaders       []string // the names of headers that are not among Properties, likewise
+	FurtherKeys          []string // by which it is routed too
+	OpenKeys             int      // how many of the first FurtherKeys consumers may see
+	FurtherHeaders       []string // the names of headers that are not among Properties; they are not stored
 	Expiration           *int64   // ms
 	Priority             uint8
 	Deaths               []Death // the latest first
@@ -64,6 +67,9 @@ func (m *Message) appendProperties(dst []byte) []byte {
 		text, _ := json.Marshal(m.Deaths) // it has only plain types
 		dst = message.AppendProperty(dst, propertyDeaths, string(text))
 	}
+	if len(m.FurtherKeys) > 0 {
+		dst = message.AppendProperty(dst, propertyKeys, url.Values{"open": m.FurtherKeys[:m.OpenKeys], "blind": m.FurtherKeys[m.OpenKeys:]}.Encode())
+	}
 	return append(dst, m.Properties...)
 }
 
@@ -89,6 +95,9 @@ func messageOf(q *Queue, r *message.Record) Message {
 			m.Priority = uint8(n)
 		case propertyDeaths:
 			m.Deaths = parseDeaths(value)
+		case propertyKeys:
+			keys, _ := url.ParseQuery(string(value))
+			m.FurtherKeys, m.OpenKeys = slices.Concat(keys["open"], keys["blind"]), len(keys["open"])
 		}
 	}
 	if !hasKey && m.Exchange == "" {
@@ -106,7 +115,7 @@ func unescape(value []byte) string {
 func withoutServerProperties(properties []byte) (kept []byte) {
 	for name, value := range message.Properties(properties) {
 		switch string(name) {
-		case propertyExchange, propertyRoutingKey, propertyExpiration, propertyPriority, propertyDeaths, message.PropertyBinding:
+		case propertyExchange, propertyRoutingKey, propertyExpiration, propertyPriority, propertyDeaths, propertyKeys, message.PropertyBinding:
 		case message.PropertyKeys, message.PropertyTraceContext:
 			kept = message.AppendProperty(kept, string(name), string(value))
 		default:

@@ -19,40 +19,48 @@ type presence struct {
 	started chan struct{} // wakes runPresence
 
 	lock     chan struct{} // held during a report; guards the following
-	uses     map[useKey]use
+	uses     map[uint64]use // by their serial numbers
+	last     uint64
 	outdated bool // the leader may have other values
 }
 
-// acquire begins a use. It fails if the leader refuses it or does not answer.
-func (s *Service) acquire(ctx context.Context, key useKey, sole bool) error {
+// acquire begins a use, and returns its serial number. It fails if the leader refuses it or does not answer.
+func (s *Service) acquire(ctx context.Context, key useKey, c Consumer) (uint64, error) {
 	p := &s.presence
 	select {
 	case p.lock <- struct{}{}:
 		defer func() { <-p.lock }()
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return 0, context.Cause(ctx)
 	}
-	now := use{Key: key, Count: p.uses[key].Count + 1, Sole: sole}
+	p.last++
+	now := use{Key: key, Serial: p.last, Consumer: c}
 	if err := s.report(ctx, now); err != nil {
-		return err
+		return 0, err
 	}
-	p.uses[key] = now
-	return nil
+	p.uses[now.Serial] = now
+	return now.Serial, nil
 }
 
 // release ends a use. If the leader does not answer, it learns of that with a later report.
-func (s *Service) release(ctx context.Context, key useKey) {
+func (s *Service) release(ctx context.Context, serial uint64) {
 	p := &s.presence
 	p.lock <- struct{}{}
 	defer func() { <-p.lock }()
-	now := use{Key: key, Count: p.uses[key].Count - 1}
-	p.uses[key] = now
-	if now.Count <= 0 {
-		delete(p.uses, key)
-	}
+	ended := use{Key: p.uses[serial].Key, Serial: serial, Ended: true}
+	delete(p.uses, serial)
 	if !p.outdated { // else many connections would wait in turn for a leader that is missing
-		_ = s.report(ctx, now)
+		_ = s.report(ctx, ended)
 	}
+}
+
+// markActive records that a consumer is the single active one, so that the next leader learns it.
+func (p *presence) markActive(serial uint64) {
+	p.lock <- struct{}{}
+	defer func() { <-p.lock }()
+	one := p.uses[serial]
+	one.Active = true
+	p.uses[serial] = one
 }
 
 // report sends changes, after all other uses if the leader needs those. REQUIRES: presence.lock.

@@ -25,7 +25,11 @@ type Settings struct {
 	MessageTTL    *int64      `json:"message_ttl,omitempty"` // ms
 	Expires       *int64      `json:"expires,omitempty"`     // ms without use, after which the queue is deleted
 	MaxLength     *int64      `json:"max_length,omitempty"`  // messages without a lease
+	MaxBytes      *int64      `json:"max_bytes,omitempty"`   // of their bodies
 	RejectPublish bool        `json:"reject_publish,omitempty"`
+	KeepRejected  bool        `json:"keep_rejected,omitempty"` // a rejected publication becomes a dead letter
+	SingleActive  bool        `json:"single_active,omitempty"` // one consumer at a time gets messages
+	AckTimeout    *int64      `json:"ack_timeout,omitempty"`   // ms; nil: that of the server
 	DeliveryLimit *int64      `json:"delivery_limit,omitempty"` // returns of one message
 	MaxPriority   uint8       `json:"max_priority,omitempty"`
 	DeadLetters   *DeadLetter `json:"dead_letters,omitempty"`
@@ -37,8 +41,10 @@ type DeadLetter struct {
 	RoutingKey *string `json:"routing_key,omitempty"` // nil: that of the message
 }
 
+func (s *Settings) hasLength() bool { return s.MaxLength != nil || s.MaxBytes != nil }
+
 // dropsHead reports whether the oldest messages make room for new ones.
-func (s *Settings) dropsHead() bool { return s.MaxLength != nil && !s.RejectPublish }
+func (s *Settings) dropsHead() bool { return s.hasLength() && !s.RejectPublish }
 
 // needsWatching reports whether messages have to leave the queue while nobody consumes.
 func (s *Settings) needsWatching() bool {
@@ -66,7 +72,11 @@ type Queue struct {
 	Owner   string        `json:"owner,omitempty"`    // the connection of an exclusive queue
 	Adopted bool          `json:"adopted,omitempty"`  // the topic is older than the queue, and outlives it
 	WasUsed bool          `json:"was_used,omitempty"` // a queue with AutoDelete has had a consumer
+	Ranked  bool          `json:"ranked,omitempty"`   // it has had a consumer with a priority
 }
+
+// hasTurns reports whether a consumer needs the leader's consent for each receive.
+func (q *Queue) hasTurns() bool { return q.Ranked || q.Settings.SingleActive }
 
 func (d *Definition) temporary() bool {
 	return d.Exclusive || d.AutoDelete || d.Settings.Expires != nil

@@ -37,6 +37,7 @@ type routedCopy struct {
 	request sending.Request
 	to      *destination
 	path    *graph.Path // nil for the default exchange
+	reserved size // towards the length of its queue
 }
 
 // router makes the copies of one sender's messages. It is for one goroutine.

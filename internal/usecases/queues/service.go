@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/keylock"
 	"github.com/metaqio/metaq/internal/base/panics"
@@ -26,6 +27,8 @@ type Options struct {
 	Routing *routing.Service
 	Graph   *graph.Replica
 	Log     *slog.Logger
+	// AckTimeout returns how long a consumer may keep a message unsettled, unless its queue says so.
+	AckTimeout func() time.Duration
 }
 
 // Service is one node's part of the queues. It is safe for concurrent use.
@@ -39,16 +42,19 @@ type Service struct {
 	presence      presence
 	subscriptions subscriptions
 	trimming      keylock.Set[string]
+	bodies        bodyCounters
 }
 
 // New creates the service, and adds its operations to the router.
 func New(o Options) *Service {
 	s := &Service{opts: o, control: o.Router.Catalog(), session: o.Gateway.Open(admission.ServerIdentity(), nil), changing: make(chan struct{}, 1)}
 	s.usage.wake, s.usage.own = make(chan struct{}, 1), rand.Text()
-	s.presence = presence{node: s.usage.own, lock: make(chan struct{}, 1), uses: map[useKey]use{}, started: make(chan struct{}, 1)}
+	s.presence = presence{node: s.usage.own, lock: make(chan struct{}, 1), uses: map[uint64]use{}, started: make(chan struct{}, 1)}
 	s.handleQueues()
 	s.handleExchanges()
 	s.handleUsage()
+	s.handleTurns()
+	s.handleSizes()
 	s.handleTrims()
 	return s
 }
@@ -69,6 +75,9 @@ func (s *Service) Run(ctx context.Context) error {
 			q := s.queue(topic)
 			watchers.update(ctx, topic, q)
 			s.subscriptions.endOthers(topic, s)
+			if q == nil {
+				s.bodies.byTopic.Delete(topic)
+			}
 			if _, hasRow := table.Get(s.control.Records, topic); hasRow {
 				s.usage.schedule(topic)
 			}

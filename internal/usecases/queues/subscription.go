@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -13,26 +14,35 @@ import (
 // ErrQueueDeleted is the cause with which the context of a subscription ends when its queue is deleted.
 var ErrQueueDeleted = errors.New("the queue was deleted")
 
-// Subscription is one consumer of a queue.
+// Subscription is one consumer of a queue. One goroutine at a time may call its methods.
 type Subscription struct {
 	client *Client
 	queue  *Queue
+	serial uint64 // of its use
 	end    context.CancelCauseFunc
+	turns  turns
 }
 
-// Subscribe begins a consumer, which has to be closed. A sole consumer excludes all others. The returned context also ends with the queue.
-func (c *Client) Subscribe(ctx context.Context, q *Queue, sole bool) (*Subscription, context.Context, error) {
+// Subscribe begins a consumer, which has to be closed. The caller sets its Tag, Prefetch, Priority and Sole. The returned context also ends
+// with the queue.
+func (c *Client) Subscribe(ctx context.Context, q *Queue, consumer Consumer) (*Subscription, context.Context, error) {
 	if err := c.s.opts.Manage.Admit(c.caller, admission.Consume, admission.Consumption(q.Topic, q.Topic)); err != nil {
 		return nil, nil, err
 	}
-	switch err := c.s.acquire(ctx, q.consumerKey(), sole); {
-	case refusal.Is(err, refusal.NoPermission):
-		return nil, nil, refusal.New(refusal.NoPermission, "queue '%s' in vhost '%s' in exclusive use", q.Name, q.Host)
-	case err != nil:
+	consumer.Protocol, consumer.Address, consumer.User, consumer.Since = c.caller.Protocol, c.caller.Addr.String(), c.caller.User, c.s.now()
+	inUse := refusal.New(refusal.NoPermission, "queue '%s' in vhost '%s' in exclusive use", q.Name, q.Host)
+	if consumer.Sole && q.Settings.SingleActive {
+		return nil, nil, inUse
+	}
+	serial, err := c.s.acquire(ctx, q.consumerKey(), consumer)
+	if refusal.Is(err, refusal.NoPermission) {
+		return nil, nil, inUse
+	} else if err != nil {
 		return nil, nil, err
 	}
 	ctx, end := context.WithCancelCause(ctx)
-	sub := &Subscription{c, q, end}
+	sub := &Subscription{client: c, queue: q, serial: serial, end: end}
+	sub.turns.needed = q.hasTurns() || consumer.Priority != 0
 	c.s.subscriptions.add(sub)
 	c.s.subscriptions.endOthers(q.Topic, c.s)
 	return sub, ctx, nil
@@ -40,7 +50,11 @@ func (c *Client) Subscribe(ctx context.Context, q *Queue, sole bool) (*Subscript
 
 // Receive waits for up to limit messages, also while the queue's shard has no leader or a limit applies. It may return none.
 func (sub *Subscription) Receive(ctx context.Context, limit int) ([]*Delivery, error) {
-	list, _, err := sub.client.receive(ctx, sub.queue, limit, pollTime)
+	receive := sub.receiveFreely
+	if sub.turns.needed {
+		receive = sub.receiveInTurn
+	}
+	list, err := receive(ctx, limit)
 	switch {
 	case refusal.Is(err, refusal.NotFound):
 		return nil, ErrQueueDeleted
@@ -53,11 +67,23 @@ func (sub *Subscription) Receive(ctx context.Context, limit int) ([]*Delivery, e
 	return list, nil
 }
 
-// Close ends the consumer. Its messages stay leased. If it was the last one of a queue with AutoDelete, the queue is deleted.
+func (sub *Subscription) receiveFreely(ctx context.Context, limit int) ([]*Delivery, error) {
+	c := sub.client
+	list, _, err := c.receive(ctx, sub.queue, limit, pollTime, c.s.now())
+	if now := c.s.queue(sub.queue.Topic); now != nil && now.ID == sub.queue.ID && now.hasTurns() { // a consumer with a priority has come
+		sub.turns.needed = true
+		return nil, cmp.Or(err, c.Settle(ctx, Release, list))
+	}
+	return list, err
+}
+
+// Close ends the consumer. Its messages stay leased: those that are to return to their places before another single active consumer
+// begins have to be settled first. If it was the last consumer of a queue with AutoDelete, the queue is deleted.
 func (sub *Subscription) Close(ctx context.Context) {
 	sub.end(nil)
+	sub.turns.stop()
 	sub.client.s.subscriptions.remove(sub)
-	sub.client.s.release(ctx, sub.queue.consumerKey())
+	sub.client.s.release(ctx, sub.serial)
 }
 
 // subscriptions has the consumers of this node by topic.

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -49,7 +50,7 @@ func (s *Service) trimHere(ctx context.Context, q *Queue) (head *Delivery, _ err
 	}
 	defer s.trimming.Unlock(q.Topic)
 	for limit := 1; ; limit = min(limit*peekGrowth, MaxReceive) {
-		surplus, err := s.surplus(ctx, q)
+		total, err := s.sizeToBound(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +58,7 @@ func (s *Service) trimHere(ctx context.Context, q *Queue) (head *Delivery, _ err
 		if err != nil || len(first) == 0 {
 			return nil, err
 		}
-		n := len(s.leaving(first, surplus))
+		n := len(s.leaving(first, total))
 		if n == 0 {
 			return first[0], nil
 		}
@@ -67,12 +68,12 @@ func (s *Service) trimHere(ctx context.Context, q *Queue) (head *Delivery, _ err
 	}
 }
 
-func (s *Service) surplus(ctx context.Context, q *Queue) (int64, error) {
+// sizeToBound returns the size of a queue that drops its head, and the zero value for another.
+func (s *Service) sizeToBound(ctx context.Context, q *Queue) (size, error) {
 	if !q.Settings.dropsHead() {
-		return 0, nil
+		return size{}, nil
 	}
-	n, err := s.ready(ctx, q)
-	return n - *q.Settings.MaxLength, err
+	return s.sizeOf(ctx, q)
 }
 
 func (s *Service) pop(ctx context.Context, q *Queue, limit int, only popping.Only) ([]*Delivery, error) {
@@ -82,17 +83,15 @@ func (s *Service) pop(ctx context.Context, q *Queue, limit int, only popping.Onl
 	return deliveriesOf(q, &got), err
 }
 
-// leaving returns the first messages of a queue that have to leave it.
-func (s *Service) leaving(first []*Delivery, surplus int64) (list []discarded) {
+// leaving returns the first messages of a queue that have to leave it. total includes those messages.
+func (s *Service) leaving(first []*Delivery, total size) (list []discarded) {
 	now := s.now()
-	for i, d := range first {
-		reason := d.mustLeave(now)
-		if reason == "" && int64(i) >= surplus {
+	for _, d := range first {
+		reason, settings := d.mustLeave(now), &d.Queue.Settings
+		if reason == "" && (!settings.dropsHead() || !total.exceeds(settings)) {
 			break
-		} else if reason == "" {
-			reason = Surplus
 		}
-		list = append(list, discarded{d, reason})
+		list, total = append(list, discarded{d, cmp.Or(reason, Surplus)}), total.minus(d.size())
 	}
 	return list
 }
@@ -104,12 +103,12 @@ func (s *Service) dropFirst(ctx context.Context, q *Queue, n int) (progress bool
 		return false, err
 	}
 	var leaving, left []discarded
-	surplus, err := s.surplus(ctx, q)
-	if q.Settings.dropsHead() {
-		surplus += int64(len(first))
+	total, err := s.sizeToBound(ctx, q)
+	for _, d := range first {
+		total = total.plus(d.size())
 	}
 	if err == nil && s.exists(q) {
-		leaving = s.leaving(first, surplus)
+		leaving = s.leaving(first, total)
 		left, err = s.discard(ctx, s.session, leaving)
 	}
 	_ = s.session.Release(ctx, slices.Concat(receiptsOf(left), receiptsOf(first[len(leaving):]))...) // else they come again when their leases end

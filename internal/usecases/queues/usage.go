@@ -20,10 +20,12 @@ type useKey struct {
 	Connection string
 }
 
+// use is one consumer or claim.
 type use struct {
-	Key   useKey
-	Count int
-	Sole  bool // the only consumer excludes others
+	Key    useKey
+	Serial uint64 // among the uses of its node
+	Ended  bool
+	Consumer
 }
 
 // report has the current value of some of a node's uses.
@@ -70,17 +72,19 @@ func (s *Service) changeUse(ctx context.Context, r *report) (known, stored bool,
 	if q == nil {
 		return true, false, nil
 	}
+	ranked := false
 	if u.Key == q.consumerKey() {
 		s.usage.touch(term, q)
-		if q.AutoDelete && !q.WasUsed {
-			q.WasUsed = true
+		ranked = !q.Ranked && u.Priority != 0
+		if ranked || q.AutoDelete && !q.WasUsed {
+			q.WasUsed, q.Ranked = q.AutoDelete, q.Ranked || ranked
 			if err := s.control.Records.Write(ctx, table.Put(q.Topic, *q)); err != nil {
 				return true, false, err
 			}
 		}
 	}
 	stored, err = s.review(ctx, q.Topic)
-	return true, stored, err
+	return true, stored || ranked, err
 }
 
 func (q *Queue) consumerKey() useKey { return useKey{Topic: q.Topic, ID: q.ID} }
@@ -94,15 +98,16 @@ type usage struct {
 	term      uint64
 	began     time.Time // of the term
 	nodes     map[string]*nodeUses
-	totals    map[useKey]use
+	users     map[useKey]*users
 	touched   map[string]time.Time // of the queues that expire
 	due       map[string]time.Time
-	created   map[int64]bool // the queues from the first nodeTimeout of the term, of which no earlier leader has known uses
+	handovers map[string]time.Time // the earliest time for the next single active consumer
+	created   map[int64]bool // the queues from the first handoverTime of the term, of which no earlier leader has known uses
 	reviewAll bool
 }
 
 type nodeUses struct {
-	uses  map[useKey]use
+	uses  map[uint64]*user
 	heard time.Time
 }
 
@@ -110,8 +115,8 @@ type nodeUses struct {
 func (u *usage) lock(term uint64) {
 	u.mu.Lock()
 	if u.nodes == nil || term > u.term {
-		u.term, u.began, u.reviewAll, u.created = term, time.Now(), true, map[int64]bool{}
-		u.nodes, u.totals, u.touched, u.due = map[string]*nodeUses{}, map[useKey]use{}, map[string]time.Time{}, map[string]time.Time{}
+		u.term, u.began, u.reviewAll, u.created, u.handovers = term, time.Now(), true, map[int64]bool{}, map[string]time.Time{}
+		u.nodes, u.users, u.touched, u.due = map[string]*nodeUses{}, map[useKey]*users{}, map[string]time.Time{}, map[string]time.Time{}
 	}
 }
 
@@ -120,8 +125,8 @@ func (u *usage) apply(term uint64, r *report, checked bool) (known bool, _ error
 	u.lock(term)
 	defer u.mu.Unlock()
 	if r.Complete {
-		u.dropNode(r.Node)
-		u.nodes[r.Node] = &nodeUses{uses: map[useKey]use{}}
+		u.dropNode(r.Node, time.Time{})
+		u.nodes[r.Node] = &nodeUses{uses: map[uint64]*user{}}
 		u.signal()
 	}
 	n := u.nodes[r.Node]
@@ -130,40 +135,51 @@ func (u *usage) apply(term uint64, r *report, checked bool) (known bool, _ error
 	}
 	n.heard = time.Now()
 	for _, now := range r.Uses {
-		before, total := n.uses[now.Key], u.totals[now.Key]
-		if checked && now.Count > before.Count && total.Count > 0 && (now.Sole || total.Sole) {
+		switch before, others := n.uses[now.Serial], u.users[now.Key]; {
+		case now.Ended && before != nil:
+			u.remove(n, before)
+		case now.Ended || before != nil: // the report is a repeat
+		case checked && others != nil && (now.Sole || others.list[0].Sole):
 			return true, errExclusiveUse
+		default:
+			u.add(n, now)
 		}
-		u.set(n, now)
 	}
 	return true, nil
 }
 
 var errExclusiveUse = refusal.New(refusal.NoPermission, "the queue is in exclusive use")
 
-// set replaces one use of a node. REQUIRES: mu.
-func (u *usage) set(n *nodeUses, now use) {
-	before, total := n.uses[now.Key], u.totals[now.Key]
-	total.Count += now.Count - before.Count
-	total.Sole = now.Sole || total.Sole && !before.Sole
-	n.uses[now.Key], u.totals[now.Key] = now, total
-	if now.Count <= 0 {
-		delete(n.uses, now.Key)
+// add begins a use of a node. REQUIRES: mu.
+func (u *usage) add(n *nodeUses, now use) {
+	if u.users[now.Key] == nil {
+		u.users[now.Key] = &users{}
 	}
-	if total.Count <= 0 {
-		delete(u.totals, now.Key)
+	n.uses[now.Serial] = u.users[now.Key].add(now)
+}
+
+// remove ends a use of a node. REQUIRES: mu.
+func (u *usage) remove(n *nodeUses, one *user) {
+	all := u.users[one.Key]
+	all.remove(one)
+	delete(n.uses, one.Serial)
+	if len(all.list) == 0 {
+		delete(u.users, one.Key)
 	}
 }
 
-// dropNode ends the uses of a node. REQUIRES: mu.
-func (u *usage) dropNode(node string) {
+// dropNode ends the uses of a node. No consumer succeeds a single active one of that node before notBefore. REQUIRES: mu.
+func (u *usage) dropNode(node string, notBefore time.Time) {
 	n := u.nodes[node]
 	if n == nil {
 		return
 	}
-	for key := range n.uses {
-		u.set(n, use{Key: key})
-		u.due[key.Topic], u.touched[key.Topic] = time.Now(), time.Now()
+	for _, one := range n.uses {
+		if u.users[one.Key].active == one {
+			u.handovers[one.Key.Topic] = notBefore
+		}
+		u.remove(n, one)
+		u.due[one.Key.Topic], u.touched[one.Key.Topic] = time.Now(), time.Now()
 	}
 	delete(u.nodes, node)
 }
@@ -171,14 +187,17 @@ func (u *usage) dropNode(node string) {
 func (u *usage) consumers(term uint64, q *Queue) int {
 	u.lock(term)
 	defer u.mu.Unlock()
-	return u.totals[q.consumerKey()].Count
+	if all := u.users[q.consumerKey()]; all != nil {
+		return len(all.list)
+	}
+	return 0
 }
 
 func (u *usage) recordCreation(term uint64, q *Queue) {
 	u.lock(term)
 	defer u.mu.Unlock()
 	delete(u.touched, q.Topic)
-	if time.Since(u.began) < nodeTimeout {
+	if time.Since(u.began) < handoverTime {
 		u.created[q.ID] = true
 	}
 }
@@ -196,8 +215,8 @@ func (u *usage) isOver(term uint64, q *Queue, clustered bool) bool {
 	u.lock(term)
 	defer u.mu.Unlock()
 	var end time.Time
-	switch idle := u.totals[q.consumerKey()].Count == 0; {
-	case q.Exclusive && u.totals[useKey{Topic: q.Topic, Connection: q.Owner}].Count == 0, q.AutoDelete && q.WasUsed && idle:
+	switch idle := u.users[q.consumerKey()] == nil; {
+	case q.Exclusive && u.users[useKey{Topic: q.Topic, Connection: q.Owner}] == nil, q.AutoDelete && q.WasUsed && idle:
 	case q.Settings.Expires != nil && idle:
 		if _, ok := u.touched[q.Topic]; !ok {
 			u.touched[q.Topic] = time.Now()
@@ -221,13 +240,14 @@ func (u *usage) forget(topic string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.touched, topic)
+	delete(u.handovers, topic)
 }
 
 // clear frees the state of a node that does not lead.
 func (u *usage) clear() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.nodes, u.totals, u.touched, u.due, u.created = nil, nil, nil, nil, nil
+	u.nodes, u.users, u.touched, u.due, u.created, u.handovers = nil, nil, nil, nil, nil, nil
 }
 
 // schedule asks for the review of a queue. A node that does not lead ignores it, and a new term begins with the review of all queues.
@@ -255,7 +275,7 @@ func (u *usage) takeDue(term uint64) (topics []string, all bool) {
 	defer u.mu.Unlock()
 	for node, n := range u.nodes {
 		if node != u.own && time.Since(n.heard) >= nodeTimeout {
-			u.dropNode(node)
+			u.dropNode(node, n.heard.Add(handoverTime))
 		}
 	}
 	now := time.Now()

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
 )
 
 // MaxWorkQueuePop is how many messages a pop with [Request.WorkQueue] may ask for.
@@ -93,6 +94,28 @@ func (s *Service) depthOf(group []byte, t *store.Topic) (d Depth) {
 		d.Leased += int64(s.pops.Out(group, t.Name, q.ID()))
 	}
 	return d
+}
+
+// Unleased names the messages of a queue that [Depth] counts as ready.
+type Unleased struct {
+	Waiting   []message.QueueOffset // before Next
+	Next, End message.QueueOffset
+}
+
+// Unleased returns a group's ready messages in each queue of a topic.
+func (s *Service) Unleased(group, topic string) (list []Unleased, _ error) {
+	tx := s.store.Begin()
+	defer tx.Unlock()
+	t, err := s.findWorkQueue(tx, group, topic)
+	if err != nil {
+		return nil, err
+	}
+	offsets := s.store.Offsets.Of([]byte(group), t.Name)
+	for _, q := range t.Queues.Queues {
+		next := max(offsets.At(q.ID()), q.Min())
+		list = append(list, Unleased{s.pops.FIFO([]byte(group), t.Name, q.ID()).WaitingOffsets(), next, max(next, q.StableEnd())})
+	}
+	return list, nil
 }
 
 // Purge has a group skip the messages of a topic that have no lease, and counts them. A leased message stays, and can be requeued. A pop

@@ -52,7 +52,7 @@ func (s *Service) WatchDisk() (u diskUse) {
 	s.diskFull.Store(use > c.DiskStopUse)
 	why := s.followersFull()
 	if use > c.DiskStopUse {
-		why = &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
+		why = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoSpace, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
 	}
 	if why != nil && s.pinnedByArchive.Load() {
 		why.Text += "; old messages stay because the archive lacks them: see metaq archive status"

@@ -58,7 +58,7 @@ func (s *Service) followersFull() *refusal.Error {
 		return nil
 	}
 	slices.Sort(full)
-	return &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf(
+	return &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoSpace, Text: fmt.Sprintf(
 		"no majority of the shard's nodes has disk space: sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use). Free space on %s",
 		s.store.Config().DiskStopUse*100, strings.Join(full, " or "))}
 }

@@ -173,7 +173,7 @@ func (s *Service) measureRetained(t *queue.Topic) sample.RetainedSpace {
 func (s *Service) refuseRetained() {
 	var why *refusal.Error
 	refuse := func(found string) {
-		why = &refusal.Error{Reason: refusal.Unavailable, Setting: "retained-max-use", Text: fmt.Sprintf(
+		why = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoSpace, Setting: "retained-max-use", Text: fmt.Sprintf(
 			"the topics that are kept longer than the log %s, the limit is %.0f %% of a disk (retained-max-use): consume them, shorten their retention.time, enlarge the disk or set an archive",
 			found, s.store.Config().RetainedMaxUse*100)}
 	}
@@ -205,7 +205,7 @@ func (s *Service) largeHolders(share int64) map[*queue.Topic]*refusal.Error {
 	small := share / int64(max(smallDivisor, allSmallDivisor*len(all)))
 	for t, bytes := range all {
 		if bytes > small {
-			large[t] = &refusal.Error{Reason: refusal.Unavailable, Setting: "retained-max-use", Text: fmt.Sprintf(
+			large[t] = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoSpace, Setting: "retained-max-use", Text: fmt.Sprintf(
 				"the topics that are kept longer than the log have filled their %.0f %% of a disk (retained-max-use), and topic %s holds %s of that for its consumers: consume or purge it, or enlarge the disk",
 				s.store.Config().RetainedMaxUse*100, t.Name, units.FormatSize((bytes+1023)>>10<<10))}
 		}

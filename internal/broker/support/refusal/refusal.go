@@ -99,6 +99,7 @@ const (
 	Fenced                          // the producer has a newer epoch
 	WasReset                        // a commit is from before a reset of the offset
 	Absent                          // the text says no more than that Name does not exist, often in RocketMQ's words
+	NoSpace // nothing was stored, because the disk or a share of it is full
 )
 
 // Is reports whether an error is a refusal for one of some reasons.
@@ -157,9 +158,9 @@ func Of(err error) *Error {
 	case errors.Is(err, memory.ErrExhausted):
 		return &Error{Reason: Busy, Text: err.Error()}
 	case errors.Is(err, shard.ErrFull) && errors.Is(err, syscall.EROFS):
-		return &Error{Reason: Unavailable, Text: "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
+		return &Error{Reason: Unavailable, Detail: NoSpace, Text: "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
 	case errors.Is(err, shard.ErrFull):
-		return &Error{Reason: Unavailable, Text: "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
+		return &Error{Reason: Unavailable, Detail: NoSpace, Text: "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
 	case errors.Is(err, shard.ErrStopped):
 		return &Error{Reason: Unavailable, Detail: Stopping, Text: "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):

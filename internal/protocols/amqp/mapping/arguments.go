@@ -18,7 +18,7 @@ const maxMillis = 315_360_000_000
 // comparedArguments have to be equivalent in each declaration of a queue.
 var comparedArguments = []string{
 	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length", "x-max-priority", "x-overflow",
-	"x-delivery-limit", "x-queue-type",
+	"x-delivery-limit", "x-queue-type", "x-max-length-bytes", "x-single-active-consumer",
 }
 
 // Arguments reads the arguments of a queue, and keeps the first error.
@@ -30,13 +30,6 @@ type Arguments struct {
 func (a *Arguments) fail(name, why string) {
 	if a.Err == nil {
 		a.Err = refuse(wire.PreconditionFailed, "invalid arg '%s': it is %v, and %s", name, a.Get(name), why)
-	}
-}
-
-// Unsupported refuses an argument.
-func (a *Arguments) Unsupported(name string) {
-	if a.Err == nil {
-		a.Err = refuse(wire.PreconditionFailed, "the argument '%s' with the value %v is not supported", name, a.Get(name))
 	}
 }
 
@@ -85,8 +78,10 @@ const quorumDeliveryLimit = 20
 func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
 	a := Arguments{Table: m.Arguments}
 	s.MessageTTL, s.Expires = a.Number("x-message-ttl", 0, maxMillis), a.Number("x-expires", 1, maxMillis)
-	s.MaxLength = a.Number("x-max-length", 0, math.MaxInt64)
-	s.RejectPublish = a.Choice("x-overflow", "drop-head", "reject-publish") == "reject-publish"
+	s.MaxLength, s.MaxBytes = a.Number("x-max-length", 0, math.MaxInt64), a.Number("x-max-length-bytes", 0, math.MaxInt64)
+	overflow := a.Choice("x-overflow", "drop-head", "reject-publish", "reject-publish-dlx")
+	s.RejectPublish, s.KeepRejected = overflow != "drop-head", overflow == "reject-publish-dlx"
+	s.AckTimeout = a.Number("x-consumer-timeout", 1, maxMillis)
 	if levels := a.Number("x-max-priority", 0, math.MaxUint8); levels != nil {
 		s.MaxPriority = uint8(*levels)
 	}
@@ -102,11 +97,9 @@ func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
 	} else if s.DeliveryLimit != nil && *s.DeliveryLimit < 0 {
 		s.DeliveryLimit = nil
 	}
-	if single, _ := a.Get("x-single-active-consumer").Bool(); single {
-		a.Unsupported("x-single-active-consumer")
-	}
-	if a.Has("x-max-length-bytes") {
-		a.Unsupported("x-max-length-bytes")
+	var isBool bool
+	if s.SingleActive, isBool = a.Get("x-single-active-consumer").Bool(); !isBool && a.Has("x-single-active-consumer") {
+		a.fail("x-single-active-consumer", "must be a boolean")
 	}
 	return s, a.Err
 }

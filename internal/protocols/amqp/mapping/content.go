@@ -85,6 +85,9 @@ func MessageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Me
 				out.FurtherKeys = append(out.FurtherKeys, key)
 			}
 		}
+		if name == "CC" {
+			out.OpenKeys = len(out.FurtherKeys)
+		}
 	}
 	if p.Headers().Has("BCC") {
 		p = with(p, wire.Headers, wire.TableValue(p.Headers().Without("BCC")))
@@ -129,6 +132,9 @@ func ContentOf(d *queues.Delivery) Content {
 	}
 	if len(d.Deaths) > 0 {
 		c.Properties = withDeaths(c.Properties, d.Deaths)
+		if d.OpenKeys == 0 && len(d.Deaths[0].OpenKeys) > 0 { // the queue has replaced the keys
+			c.Properties = with(c.Properties, wire.Headers, wire.TableValue(c.Properties.Headers().Without("CC")))
+		}
 	}
 	if d.Attempts > 0 && d.Queue.Settings.DeliveryLimit != nil {
 		c.Properties = withHeader(c.Properties, wire.Field{Name: "x-delivery-count", Value: wire.Int64Value(int64(d.Attempts))})
@@ -180,10 +186,14 @@ func withDeaths(p wire.Properties, deaths []queues.Death) wire.Properties {
 	var entries []wire.Value
 	for i := range deaths {
 		d := &deaths[i]
+		keys := []wire.Value{wire.StringValue(d.RoutingKey)}
+		for _, key := range d.OpenKeys {
+			keys = append(keys, wire.StringValue(key))
+		}
 		fields := []wire.Field{
 			{Name: "count", Value: wire.Int64Value(d.Count)}, text("reason", string(d.Reason)), text("queue", d.Queue),
 			{Name: "time", Value: wire.TimestampValue(uint64(max(d.Time, 0) / 1000))}, text("exchange", d.Exchange),
-			{Name: "routing-keys", Value: array(wire.StringValue(d.RoutingKey))},
+			{Name: "routing-keys", Value: array(keys...)},
 		}
 		if d.Expiration != nil {
 			fields = append(fields, text("original-expiration", strconv.FormatInt(*d.Expiration, 10)))

@@ -13,7 +13,7 @@ var codes = map[refusal.Reason]wire.Code{
 	refusal.NoPermission: wire.AccessRefused, refusal.Unauthenticated: wire.AccessRefused, refusal.TopicForbidden: wire.AccessRefused,
 	refusal.InvalidName: wire.AccessRefused, refusal.IllegalOperation: wire.ResourceLocked,
 	refusal.Conflict: wire.PreconditionFailed, refusal.InvalidParameter: wire.PreconditionFailed, refusal.MessageIllegal: wire.PreconditionFailed,
-	refusal.Unsupported: wire.PreconditionFailed,
+	refusal.Unsupported: wire.PreconditionFailed, refusal.BadReceipt: wire.PreconditionFailed,
 }
 
 // ErrorOf returns what the client is told when a method fails.
