@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/failure"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
@@ -49,6 +50,11 @@ func (s *Service) Failed(ctx context.Context, r Receipt, report failure.Report) 
 func (s *Service) giveBack(ctx context.Context, receipts []Receipt, configure func(*redelivery)) error {
 	if slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Order }) {
 		return errOrdered
+	}
+	// The time of its pop identifies a lease. If the message came again in the same millisecond, the old receipt would end the new lease too.
+	now := s.store.Now()
+	if slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Time == now }) {
+		period.Sleep(ctx, time.Millisecond)
 	}
 	if err := s.returning.Acquire(ctx, exclusiveWeight); err != nil {
 		return context.Cause(ctx)

@@ -1,0 +1,26 @@
+package amqp_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+)
+
+func TestAMessageThatIsRequeuedAtOnceComesOnceForEachRequeue(t *testing.T) {
+	const requeues = 200 // several fit into a millisecond
+	c := newRig(t, 1, nil).dial(0)
+	c.declare("q", "x-delivery-limit", 10*requeues)
+	c.consume("q", 0)
+	c.publish("", "q", "a")
+	d, m := c.expect("a")
+	for i := range int64(requeues) {
+		c.send(&wire.BasicReject{DeliveryTag: d.DeliveryTag, Requeue: true})
+		d, m = c.expect("a'")
+		require.Equal(t, wire.Int64Value(i+1), m.Properties.Headers().Get("x-delivery-count"))
+	}
+	c.send(&wire.BasicAck{DeliveryTag: d.DeliveryTag})
+	c.publish("", "q", "b")
+	c.expect("b")
+}
