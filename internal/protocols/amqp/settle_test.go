@@ -24,3 +24,16 @@ func TestAMessageThatIsRequeuedAtOnceComesOnceForEachRequeue(t *testing.T) {
 	c.publish("", "q", "b")
 	c.expect("b")
 }
+
+func TestADeadLetterReachesAQueueWithPriorities(t *testing.T) {
+	c := newRig(t, 1, nil).dial(0)
+	c.declare("dead", "x-max-priority", 2)
+	c.declare("q", "x-dead-letter-exchange", "", "x-dead-letter-routing-key", "dead")
+	c.publish("", "q", "low")
+	c.publishWith("", "q", "high", property(wire.Priority, wire.Uint8Value(2)))
+	for range 2 {
+		ok, _ := c.get("q", false)
+		c.send(&wire.BasicReject{DeliveryTag: ok.DeliveryTag})
+	}
+	require.Equal(t, "high low", c.drain("dead"))
+}

@@ -168,7 +168,7 @@ func (r *router) newCopy(m *Message, properties []byte, to *destination, path *g
 	want := gateway.Queue{ID: -1}
 	if to.levels > 0 {
 		want.ID = min(int32(m.Priority), to.levels-1)
-		if r.s.control.Config().CheckTypes || path != nil { // without the property, messages can share a batch
+		if r.s.control.Config().CheckTypes || r.caller.Traits().ChecksMessageTypes || path != nil { // without the property, messages can share a batch
 			c.request.Properties = message.AppendProperty(slices.Clip(c.request.Properties), message.PropertyPriority, strconv.Itoa(int(want.ID)))
 		}
 	}
