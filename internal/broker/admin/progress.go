@@ -88,10 +88,13 @@ func (a *Admin) topicsOfGroup(group string) []string {
 	return a.lagTopics().InShard(group, a.f.Clients.Members(group))
 }
 
-// GroupsOf lists the groups that have offsets in a topic or whose members subscribe it.
+// GroupsOf lists the groups that have offsets in a topic or whose members subscribe it, and the group for which it waits.
 func (a *Admin) GroupsOf(topic string) []string {
 	a.f.Store.Shard.RLock()
 	groups := slices.DeleteFunc(a.f.Store.Offsets.GroupsOf(topic), store.IsMember)
+	if a.f.Store.AwaitsOwnGroup(topic) {
+		groups = append(groups, topic)
+	}
 	a.f.Store.Shard.RUnlock()
 	for _, g := range a.f.Clients.ConsumerGroups() {
 		if slices.ContainsFunc(a.f.Clients.Members(g), func(m clients.Member) bool { return m.Consumer.Of([]byte(topic)) != nil }) {

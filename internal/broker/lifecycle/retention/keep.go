@@ -37,11 +37,16 @@ func (s *Service) keeps(name string) bool {
 	return ok && slices.ContainsFunc(st.Offsets.TopicsOf(group), keeping)
 }
 
-// KeepsAll reports whether retention deletes nothing of a topic, because it keeps unconsumed messages and has no group.
+// KeepsAll reports whether retention deletes nothing of a topic, because it keeps unconsumed messages and has no group, or waits for its own.
 func (s *Service) KeepsAll(topic string) bool {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
-	return s.keeps(topic) && !s.store.Offsets.HasGroups(topic)
+	return s.keeps(topic) && !s.hasStartedGroups(topic)
+}
+
+// hasStartedGroups reports whether a topic has groups, and all of them have offsets there. REQUIRES: the state lock, shared.
+func (s *Service) hasStartedGroups(topic string) bool {
+	return s.store.Offsets.HasGroups(topic) && !s.store.AwaitsOwnGroup(topic)
 }
 
 // progress says how far all groups have come in a queue.
@@ -55,7 +60,7 @@ type progress struct {
 // or dismissed.
 func (s *Service) progressOf(t *queue.Topic) (list []progress) {
 	s.store.Shard.RLock()
-	consumed := s.store.Offsets.HasGroups(t.Name)
+	consumed := s.hasStartedGroups(t.Name)
 	for _, q := range t.Queues {
 		p := progress{id: q.ID(), low: q.Indexed(), end: q.End()}
 		if p.low >= p.end || t.Gone() {

@@ -112,6 +112,21 @@ func TestAQueueWithoutAnOffsetHasNothingFinished(t *testing.T) {
 	})
 }
 
+func TestTheGroupOfATopicsNameCountsBeforeItHasOffsets(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.put("T", 1, keepAttribute)
+		r.do(&entry.PutGroup{Group: entry.DefaultGroup("T")})
+		r.sendSome("T", 2)
+		r.commit("Other", "T", 2)
+		require.True(t, r.KeepsAll("T"))
+		r.passLog()
+		require.Equal(t, []message.QueueOffset{0, 1}, r.offsets("T"))
+		r.commit("T", "T", 1)
+		r.trimmer()()
+		require.Equal(t, []message.QueueOffset{1}, r.offsets("T"))
+	})
+}
+
 func TestIdleAndConsumedTopicsCostNoEntry(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.put("Idle", 1, keepAttribute)

@@ -35,7 +35,12 @@ type LagTopics struct {
 // unless other members are connected. For lite consumers, their light queues replace the parent topic. The caller must not hold the state
 // lock.
 func (l LagTopics) Of(group string, members []clients.Member) []string {
-	committed := l.Store.TopicsOf(group)
+	l.Store.Shard.RLock()
+	committed := l.Store.Offsets.TopicsOf(group)
+	if l.Store.AwaitsOwnGroup(group) {
+		committed = append(committed, group)
+	}
+	l.Store.Shard.RUnlock()
 	if conf := l.Store.Config(); conf.Others != nil {
 		committed = append(committed, conf.Others.TopicsOf(conf.Name, group)...)
 	}

@@ -88,6 +88,13 @@ func (s *Store) FirstOffset(topic string, queueID int32) (message.QueueOffset, e
 	return 0, s.MustBeYoung(first)
 }
 
+// AwaitsOwnGroup reports whether a topic keeps unconsumed messages, and the group of its name has no offsets there yet. That group counts as
+// a consumer all the same: the two are a queue that nobody has read so far. REQUIRES: the state lock, shared.
+func (s *Store) AwaitsOwnGroup(topic string) bool {
+	t := s.Topics.Get([]byte(topic))
+	return t != nil && t.KeepsUnconsumed() && s.Groups.Get([]byte(topic)) != nil && s.Offsets.Named(topic, topic) == nil
+}
+
 // Pair is a group and a topic in which it has offsets.
 type Pair struct{ Group, Topic string }
 
