@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -27,6 +28,7 @@ type rig struct {
 	servers  []*server.Server
 	errors   atomic.Int32
 	disk     disk
+	ahead    atomic.Int64 // of the servers' clocks
 }
 
 // disk reports that it is empty or full.
@@ -66,6 +68,7 @@ func newRig(t testing.TB, size int, settings map[string]string) *rig {
 func (r *rig) start(i int) {
 	r.nodes[i].Start(r.t.Context(), testcluster.Config{Settings: r.settings[i], Join: r.nodes, AMQP: true, Configure: func(o *server.Options) {
 		o.Disk = &r.disk
+		o.Now = func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
 		o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
 	}})
 }

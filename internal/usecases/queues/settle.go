@@ -24,8 +24,9 @@ const (
 	Release             // it comes again, and the consumer has not seen it
 )
 
-// Settle stores an outcome for some messages. It waits for a missing leader until ctx ends. A message whose queue is deleted, or whose lease
-// has ended, is skipped. After an error, the messages that are left come again.
+// Settle stores an outcome for some messages. It waits for a missing leader until ctx ends. A message whose queue is deleted is skipped.
+// So is one whose lease has ended, but its acknowledgement is an error: the client must not take it for stored. After an error, the messages
+// that are left come again.
 func (c *Client) Settle(ctx context.Context, outcome Outcome, list []*Delivery) (first error) {
 	for len(list) > 0 {
 		q, shard, n := list[0].Queue, list[0].receipt.Broker, len(list)
@@ -64,8 +65,11 @@ func (c *Client) settleQueue(ctx context.Context, outcome Outcome, q *Queue, lis
 		}
 	}
 	session.StopRenewing(receipts...)
-	if refusal.Is(err, refusal.BadReceipt) || !c.s.exists(q) {
+	switch ended := refusal.Is(err, refusal.BadReceipt); {
+	case !c.s.exists(q), ended && outcome != Acknowledge:
 		return nil
+	case ended:
+		return refusal.New(refusal.BadReceipt, "a message of queue '%s' in vhost '%s' may come again despite its acknowledgement, because its lease has ended", q.Name, q.Host)
 	}
 	return err
 }

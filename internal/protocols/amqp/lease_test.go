@@ -1,0 +1,27 @@
+package amqp_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+)
+
+func TestAnAcknowledgementAfterTheEndOfItsLeaseClosesTheChannel(t *testing.T) {
+	r := newRig(t, 1, nil)
+	slow, other := r.dial(0), r.dial(0)
+	slow.declare("tasks")
+	slow.publish("", "tasks", "a")
+	first, _ := slow.get("tasks", false)
+	other.consume("tasks", 1)
+	r.ahead.Store(int64(2 * gateway.DefaultLease))
+	other.expect("a'")
+
+	slow.send(&wire.BasicAck{DeliveryTag: first.DeliveryTag})
+	e := slow.refused(wire.PreconditionFailed, &wire.QueueDeclare{Queue: "tasks", Passive: true})
+	require.Contains(t, e.Text, "its lease has ended")
+	other.close()
+	require.Equal(t, "a'", r.dial(0).drain("tasks"))
+}
