@@ -59,7 +59,7 @@ func propertyOr(rec *message.Record, name string, otherwise []byte) []byte {
 // isStagingTopic reports whether a system topic contains messages that have not reached their own topic yet, or never will.
 func isStagingTopic(topic []byte) bool {
 	switch string(topic) {
-	case message.TopicSchedule, message.TopicTimer, message.TopicHalf, message.TopicTransactionStale, message.TopicUndelivered:
+	case message.TopicSchedule, message.TopicTimer, message.TopicHalf, message.TopicTransactionStale, message.TopicUndelivered, DelayedTopic:
 		return true
 	}
 	return false

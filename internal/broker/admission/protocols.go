@@ -9,6 +9,7 @@ const (
 	HTTP       = "http"       // the API and the console
 	Monitoring = "monitoring" // the pages beside the metrics, for a caller without credentials
 	Binding    = "binding"    // a binding, with the rights of its creator
+	Delay      = "delay"      // a delayed exchange, with the rate limits of the publisher
 
 	// Server is the server itself. The names after it are those of its tasks, which the audit trail shows.
 	Server      = "server"
@@ -47,6 +48,8 @@ type Traits struct {
 	ChecksMessageTypes bool
 	// CountsPartitions means that a topic which is created on first use gets default-queues queues in all shards together, not in each.
 	CountsPartitions bool
+	// Postpones means that the caller may send to [DelayedTopic], because it has checked the right to the message's exchange.
+	Postpones bool
 }
 
 type knownProtocol struct {
@@ -63,6 +66,7 @@ var protocols = []knownProtocol{
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
 	{Binding, Traits{ChecksMessageTypes: true}},
+	{Delay, Traits{Postpones: true}},
 	{Server, Traits{Internal: true}},
 	{Rebalance, Traits{Internal: true}},
 	{Resize, Traits{Internal: true}},

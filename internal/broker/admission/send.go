@@ -1,6 +1,14 @@
 package admission
 
-import "time"
+import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+// DelayedTopic gets the messages of delayed exchanges when they are due. Part of the on-disk format.
+const DelayedTopic = message.SystemTopicPrefix + "delayed_exchanges"
 
 // Load describes the messages that a request wants to store, for rights and rate limits.
 type Load struct {
@@ -76,9 +84,19 @@ func CheckSend(s *State, limits Limiter, id *Identity, load *Load) (AdmittedSend
 
 // CheckSender is the part of [CheckSend] that is repeated after a delay: the rights.
 func CheckSender(s *State, id *Identity, load *Load) error {
-	err := Check(s, id, Send, Resource{Kind: Topic, Name: load.Topic})
+	err := checkTopic(s, id, load.Topic)
 	for i := 0; err == nil && i < len(load.More); i++ {
-		err = Check(s, id, Send, Resource{Kind: Topic, Name: load.More[i].Topic})
+		err = checkTopic(s, id, load.More[i].Topic)
 	}
 	return err
+}
+
+func checkTopic(s *State, id *Identity, topic []byte) error {
+	switch {
+	case string(topic) != DelayedTopic:
+		return Check(s, id, Send, Resource{Kind: Topic, Name: topic})
+	case id.Traits().Postpones:
+		return nil
+	}
+	return refusal.New(refusal.TopicForbidden, "topic %s is the server's own: publish to a delayed exchange instead", DelayedTopic)
 }

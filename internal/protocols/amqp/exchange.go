@@ -17,6 +17,17 @@ var exchangeTypes = map[string]graph.Type{
 	"direct": graph.Direct, "fanout": graph.Fanout, "topic": graph.Topic, "headers": graph.Headers, "x-jms-topic": graph.Selector,
 }
 
+// A delayed exchange has its own type, and names the type by which it routes in an argument.
+const delayedType, delayedTypeArgument = "x-delayed-message", "x-delayed-type"
+
+// declaredType returns the type with which clients declare an exchange.
+func declaredType(e *graph.Exchange) string {
+	if e.Delayed {
+		return delayedType
+	}
+	return typeName(e.Type)
+}
+
 func typeName(t graph.Type) string {
 	for name, known := range exchangeTypes {
 		if known == t {
@@ -71,9 +82,15 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		Name: name, Type: exchangeTypes[m.Type], Alternate: *cmp.Or(a.Name("alternate-exchange"), new("")),
 		Declaration: graph.Declaration{Transient: !m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal},
 	}
+	if want.Delayed = m.Type == delayedType; want.Delayed {
+		inner, _ := m.Arguments.Get(delayedTypeArgument).Text()
+		want.Type = exchangeTypes[inner]
+	}
 	switch {
 	case m.Passive:
 		return missing
+	case want.Type == "" && want.Delayed:
+		return refuse(wire.PreconditionFailed, "Invalid argument, '%s' must be an existing exchange type other than '%s'", delayedTypeArgument, delayedType)
 	case want.Type == "":
 		return refuse(wire.PreconditionFailed, "unknown exchange type '%s'", m.Type)
 	case missing != nil && strings.HasPrefix(name, reservedPrefix):
@@ -92,7 +109,8 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 		name              string
 		received, current any
 	}{
-		{"type", m.Type, typeName(e.Type)}, {"durable", m.Durable, !e.Declaration.Transient}, {"auto_delete", m.AutoDelete, e.Declaration.AutoDelete},
+		{"type", m.Type, declaredType(e)}, {delayedTypeArgument, typeName(want.Type), typeName(e.Type)},
+		{"durable", m.Durable, !e.Declaration.Transient}, {"auto_delete", m.AutoDelete, e.Declaration.AutoDelete},
 		{"internal", m.Internal, e.Declaration.Internal}, {"alternate-exchange", want.Alternate, e.Alternate},
 	} {
 		if c.received != c.current {

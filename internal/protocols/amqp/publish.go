@@ -163,7 +163,7 @@ func (ch *channel) openPublisher() *queues.Publisher {
 }
 
 func (ch *channel) returnIfUnroutable(p *publication) {
-	if !p.method.Mandatory || !p.routed.IsEmpty() {
+	if !p.method.Mandatory || !p.routed.IsUnrouted() {
 		return
 	}
 	returned := &wire.BasicReturn{Code: wire.NoRoute, Text: wire.NoRoute.String(), Exchange: p.method.Exchange, RoutingKey: p.method.RoutingKey}

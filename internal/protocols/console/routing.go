@@ -158,6 +158,13 @@ func (v *view) mayAdopt(b *routing.Binding) bool {
 	return permits(admission.Bind, b.From) && permits(admission.Consume, b.From) && permits(admission.Use, b.From) && permits(admission.Send, b.To) && permits(admission.Use, b.To)
 }
 
+func (v *view) exchangeType(t graph.Type, delayed bool) string {
+	if delayed {
+		return v.T("%s, delayed", v.Named(exchangeTypes, string(t)))
+	}
+	return v.Named(exchangeTypes, string(t))
+}
+
 func (v *view) exchanges() (*ui.Page, error) {
 	list, err := v.Routing.Exchanges(v.ctx, v.caller, v.paging())
 	if err != nil {
@@ -167,7 +174,7 @@ func (v *view) exchanges() (*ui.Page, error) {
 	t.Empty = v.Empty("There are no exchanges. A binding between two topics needs none.", "metaq route exchange create events --type topic")
 	for _, e := range list.Items {
 		address := at("routing", "exchanges", e.Name)
-		t.Add(kit.Text(e.Name).To(routingOf(graph.ExchangeNode(e.Name))), kit.Text(v.Named(exchangeTypes, string(e.Type))), kit.Number(e.Bindings), kit.Text(e.Alternate),
+		t.Add(kit.Text(e.Name).To(routingOf(graph.ExchangeNode(e.Name))), kit.Text(v.exchangeType(e.Type, e.Delayed)), kit.Number(e.Bindings), kit.Text(e.Alternate),
 			kit.Buttons(v.button(admission.Change, "", "Edit", address+"/edit"), v.button(admission.Delete, ui.Bad, "Delete", address+"/delete")))
 	}
 	return v.routingPage("Exchanges").Add(kit.Panel(v.Continued(t, list.Next, list.Total))), nil

@@ -120,12 +120,15 @@ func (v *view) alternateField(preset string) ui.Field {
 }
 
 func (v *view) createExchange() (*action, error) {
-	e := graph.Exchange{Name: v.Param("name"), Type: graph.Type(v.Param("type")), Alternate: v.Param("alternate")}
+	e := graph.Exchange{Name: v.Param("name"), Type: graph.Type(v.Param("type")), Alternate: v.Param("alternate"), Delayed: v.On("delayed")}
 	return &action{
 		title: v.T("Create an exchange"), back: at("routing", "exchanges"), undo: v.T("Delete the exchange."),
 		effect: v.T("An exchange passes messages on by its bindings, and stores none."),
-		fields: []ui.Field{v.Field("Name", "name", "").Needed(), v.Choice("Type", "type", "direct", v.NamedOptions(exchangeTypes, "direct", "topic", "fanout", "headers", "selector")...), v.alternateField("")},
-		do:     func() error { return errorOf(v.Routing.CreateExchange(v.ctx, v.caller, e)) },
+		fields: []ui.Field{
+			v.Field("Name", "name", "").Needed(), v.Choice("Type", "type", "direct", v.NamedOptions(exchangeTypes, "direct", "topic", "fanout", "headers", "selector")...), v.alternateField(""),
+			v.Toggle("Delay AMQP messages by their header x-delay", "delayed", false),
+		},
+		do: func() error { return errorOf(v.Routing.CreateExchange(v.ctx, v.caller, e)) },
 	}, nil
 }
 

@@ -120,7 +120,7 @@ func (v *view) drawPicture(p *routing.Picture, fans []*fan) *ui.Graph {
 
 func (v *view) nodeBox(n *routing.Node) ui.Box {
 	if name, ok := n.Name.Exchange(); ok {
-		return ui.Box{Title: name, Text: v.Named(exchangeTypes, string(n.Type)), URL: routingOf(n.Name), Shape: ui.Round}
+		return ui.Box{Title: name, Text: v.exchangeType(n.Type, n.Delayed), URL: routingOf(n.Name), Shape: ui.Round}
 	}
 	return ui.Box{Title: shownNode(n.Name), Text: kit.Rate(n.Rate), URL: at("topics", string(n.Name)), Shape: ui.Square}
 }

@@ -28,10 +28,11 @@ type cell struct {
 	name   string
 	as     credential
 
-	wait   time.Duration // of a request that can wait for messages
-	began  chan struct{} // closed by a request that waits without the shard's gauge counting it
-	stored browse.Message
-	handle string // by which the way names the message: a receipt, a recall handle, a transaction's ID
+	wait      time.Duration // of a request that can wait for messages
+	began     chan struct{} // closed by a request that waits without the shard's gauge counting it
+	withdrawn chan struct{} // for a way that stores its own message; closed when the rights are withdrawn
+	stored    browse.Message
+	handle    string // by which the way names the message: a receipt, a recall handle, a transaction's ID
 
 	transactional *kafkatest.Producer
 	holder        *amqptest.Conn // has the message, and has not settled it

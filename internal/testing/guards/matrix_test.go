@@ -109,7 +109,9 @@ func (w *cluster) cellsOf(col *column) (cells []*cell, err error) {
 			}
 			users[way.needs.name] = as
 		}
-		cells = append(cells, &cell{cluster: w, way: way, column: col, name: fmt.Sprintf("%s-%03d", col.id, i), as: as, began: make(chan struct{})})
+		cells = append(cells, &cell{
+			cluster: w, way: way, column: col, name: fmt.Sprintf("%s-%03d", col.id, i), as: as, began: make(chan struct{}), withdrawn: make(chan struct{}),
+		})
 		c := cells[len(cells)-1]
 		define(c.name)
 		if way.traits&routes != 0 {

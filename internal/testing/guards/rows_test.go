@@ -118,7 +118,7 @@ func (w *way) tookEffect(c *cell) bool {
 }
 
 var ways = slices.Concat(classicStores(), classicReads(), classicSettles(), classicMoves(), httpMessaging(), httpShows(), httpMoves(), httpCopies(), grpcWays(), kafkaWays(),
-	routingWays(), amqpWays())
+	routingWays(), amqpWays(), delayWays())
 
 // messageActions are the actions with which a request can store, read, acknowledge or move a message.
 var messageActions = []admission.Action{

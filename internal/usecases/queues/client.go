@@ -26,8 +26,8 @@ type Client struct {
 	host       string
 	connection string
 
-	mu       sync.Mutex       // guards the following
-	consumer *gateway.Session // renews the leases; nil until the client receives
+	mu       sync.Mutex        // guards the following
+	consumer *gateway.Session  // renews the leases; nil until the client receives
 	claims   map[string]uint64 // the uses of its exclusive queues, by topic
 }
 

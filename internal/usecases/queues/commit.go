@@ -14,7 +14,10 @@ import (
 )
 
 // partKey names what can share one entry of the log: the copies that are stored at one shard with the rights of one user.
-type partKey struct{ shard, user, key string }
+type partKey struct {
+	shard, user, key string
+	delayed          bool // such copies have a right of their own
+}
 
 // part is the share of a transaction that is stored whole or not at all.
 type part struct {
@@ -61,7 +64,7 @@ func (p *Publisher) Commit(messages []Routed, acknowledged []*Delivery) error {
 func (p *Publisher) divide(copies []*routedCopy, acknowledged []*Delivery) (parts []*part, later []*Delivery) {
 	own, last := &p.client.caller.Identity, &part{}
 	if len(acknowledged) > 0 {
-		last.partKey = partKey{string(acknowledged[0].receipt.Broker), own.User, own.Key}
+		last.partKey = partKey{string(acknowledged[0].receipt.Broker), own.User, own.Key, false}
 	}
 	for _, d := range acknowledged {
 		if string(d.receipt.Broker) == last.shard && p.router.s.exists(d.Queue) {
@@ -76,7 +79,7 @@ func (p *Publisher) divide(copies []*routedCopy, acknowledged []*Delivery) (part
 	}
 	for _, c := range copies {
 		id := cmp.Or(c.Sender, own)
-		key := partKey{c.To.Shard, id.User, id.Key}
+		key := partKey{c.To.Shard, id.User, id.Key, c.delayed}
 		if byKey[key] == nil {
 			byKey[key] = &part{partKey: key, sender: c.Sender}
 			parts = append(parts, byKey[key])

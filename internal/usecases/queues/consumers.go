@@ -27,9 +27,9 @@ type user struct {
 
 // users has the uses with one key, the oldest first. The lock of [usage] guards it.
 type users struct {
-	list      []*user
-	active    *user     // the single active consumer
-	changed   chan struct{}
+	list    []*user
+	active  *user // the single active consumer
+	changed chan struct{}
 }
 
 func (us *users) add(u use) *user {

@@ -28,15 +28,15 @@ const maxDeaths = 64
 
 // Death records that a message has left one queue for one reason. The other fields are those of the first time. Part of the on-disk format.
 type Death struct {
-	Queue      string `json:"queue"`
-	Reason     Reason `json:"reason"`
-	Count      int64  `json:"count"`
-	Time       int64  `json:"time"` // ms
-	Exchange   string `json:"exchange"`
-	RoutingKey string `json:"routing_key"`
-	OpenKeys   []string `json:"open_keys,omitempty"` // see [Message]
-	Expiration *int64 `json:"expiration,omitempty"` // ms, which the message had
-	First      bool   `json:"first,omitempty"`      // no death was earlier
+	Queue      string   `json:"queue"`
+	Reason     Reason   `json:"reason"`
+	Count      int64    `json:"count"`
+	Time       int64    `json:"time"` // ms
+	Exchange   string   `json:"exchange"`
+	RoutingKey string   `json:"routing_key"`
+	OpenKeys   []string `json:"open_keys,omitempty"`  // see [Message]
+	Expiration *int64   `json:"expiration,omitempty"` // ms, which the message had
+	First      bool     `json:"first,omitempty"`      // no death was earlier
 }
 
 func parseDeaths(text []byte) (deaths []Death) {

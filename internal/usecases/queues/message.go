@@ -37,6 +37,7 @@ type Message struct {
 	Expiration           *int64   // ms
 	Priority             uint8
 	Deaths               []Death // the latest first
+	Waited               int64   // ms, for which an exchange has delayed it; Properties has it too
 	// Properties has all other properties, encoded as in a record. Headers exchanges look at them.
 	Properties []byte
 	Body       []byte
@@ -93,6 +94,8 @@ func messageOf(q *Queue, r *message.Record) Message {
 		case propertyPriority, message.PropertyPriority:
 			n, _ := strconv.ParseUint(string(value), 10, 8)
 			m.Priority = uint8(n)
+		case propertyWaited:
+			m.Waited, _ = strconv.ParseInt(string(value), 10, 64)
 		case propertyDeaths:
 			m.Deaths = parseDeaths(value)
 		case propertyKeys:

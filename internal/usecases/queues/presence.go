@@ -18,7 +18,7 @@ type presence struct {
 	node    string
 	started chan struct{} // wakes runPresence
 
-	lock     chan struct{} // held during a report; guards the following
+	lock     chan struct{}  // held during a report; guards the following
 	uses     map[uint64]use // by their serial numbers
 	last     uint64
 	outdated bool // the leader may have other values

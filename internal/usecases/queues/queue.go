@@ -27,9 +27,9 @@ type Settings struct {
 	MaxLength     *int64      `json:"max_length,omitempty"`  // messages without a lease
 	MaxBytes      *int64      `json:"max_bytes,omitempty"`   // of their bodies
 	RejectPublish bool        `json:"reject_publish,omitempty"`
-	KeepRejected  bool        `json:"keep_rejected,omitempty"` // a rejected publication becomes a dead letter
-	SingleActive  bool        `json:"single_active,omitempty"` // one consumer at a time gets messages
-	AckTimeout    *int64      `json:"ack_timeout,omitempty"`   // ms; nil: that of the server
+	KeepRejected  bool        `json:"keep_rejected,omitempty"`  // a rejected publication becomes a dead letter
+	SingleActive  bool        `json:"single_active,omitempty"`  // one consumer at a time gets messages
+	AckTimeout    *int64      `json:"ack_timeout,omitempty"`    // ms; nil: that of the server
 	DeliveryLimit *int64      `json:"delivery_limit,omitempty"` // returns of one message
 	MaxPriority   uint8       `json:"max_priority,omitempty"`
 	DeadLetters   *DeadLetter `json:"dead_letters,omitempty"`

@@ -34,10 +34,11 @@ type destination struct {
 // routedCopy is a message on its way to one destination.
 type routedCopy struct {
 	gateway.Outgoing
-	request sending.Request
-	to      *destination
-	path    *graph.Path // nil for the default exchange
-	reserved size // towards the length of its queue
+	request  sending.Request
+	to       *destination
+	path     *graph.Path // nil for the default exchange
+	reserved size        // towards the length of its queue
+	delayed  bool        // it waits for a delayed exchange; such copies come last
 }
 
 // router makes the copies of one sender's messages. It is for one goroutine.
@@ -52,6 +53,7 @@ type router struct {
 	byTopic, byName             map[string]*destination // nil values: there is no such topic
 	senders                     map[graph.Creator]*broker.Identity
 	storedExchanges             map[string]string
+	timers                      *destination // nil until it is needed
 }
 
 func (r *router) refresh() {
@@ -66,6 +68,7 @@ func (r *router) refresh() {
 	r.since, r.rowsChanged, r.catalogChanged = time.Now(), table.Changed(r.s.control.Records), r.s.control.CatalogChanged()
 	r.walk, r.storedExchanges = r.s.opts.Graph.Graph().NewWalk(r.s.opts.Graph.Check), map[string]string{}
 	r.byTopic, r.byName, r.senders = map[string]*destination{}, map[string]*destination{}, map[graph.Creator]*broker.Identity{}
+	r.timers = nil
 }
 
 // exchange finds an exchange other than the default one to which the sender may publish.
@@ -98,9 +101,11 @@ func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error)
 	if byClient && e.Declaration.Internal {
 		return nil, refusal.New(refusal.NoPermission, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, r.host)
 	}
-	matches := r.walk.FromExchange(e.Name, &graph.Message{Tag: []byte(m.RoutingKey), FurtherTags: m.FurtherKeys, FurtherHeaders: m.FurtherHeaders, Properties: properties})
-	if len(matches) > routing.MaxFanOut {
-		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", len(matches), routing.MaxFanOut)
+	matches := r.walk.FromExchange(e.Name, &graph.Message{
+		Tag: []byte(m.RoutingKey), FurtherTags: m.FurtherKeys, FurtherHeaders: m.FurtherHeaders, Properties: properties, MayWait: true,
+	})
+	if n := len(matches) + len(r.walk.Delays()); n > routing.MaxFanOut {
+		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", n, routing.MaxFanOut)
 	}
 	var stopped error
 	for _, match := range matches {
@@ -110,6 +115,17 @@ func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error)
 		} else if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
 			list = append(list, r.newCopy(m, properties, to, match.Path))
 		}
+	}
+	for _, d := range r.walk.Delays() {
+		if d.Stop != nil {
+			stopped = d.Stop
+			continue
+		}
+		timer, err := r.newTimer(m, &d)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, timer)
 	}
 	if len(list) == 0 && stopped != nil { // the message would be confirmed, and be nowhere
 		return nil, refusal.New(refusal.NoPermission, "%v", stopped)

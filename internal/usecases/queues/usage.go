@@ -102,7 +102,7 @@ type usage struct {
 	touched   map[string]time.Time // of the queues that expire
 	due       map[string]time.Time
 	handovers map[string]time.Time // the earliest time for the next single active consumer
-	created   map[int64]bool // the queues from the first handoverTime of the term, of which no earlier leader has known uses
+	created   map[int64]bool       // the queues from the first handoverTime of the term, of which no earlier leader has known uses
 	reviewAll bool
 }
 

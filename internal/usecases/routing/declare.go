@@ -36,7 +36,7 @@ func (s *Service) AdmitRemoval(c *broker.Caller, r admission.Resource, declaredB
 // DeclareExchange makes an exchange unless one has its name. Its alternate need not exist yet.
 func (s *Service) DeclareExchange(ctx context.Context, c *broker.Caller, e graph.Exchange) error {
 	e.Declaration.By = c.User
-	return s.change(ctx, c, func() (edit, error) {
+	return s.changeExchange(ctx, c, &e, func() (edit, error) {
 		if s.graph().Exchange(e.Name) != nil {
 			return edit{}, nil
 		}

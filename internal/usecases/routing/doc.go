@@ -4,5 +4,5 @@
 // matches messages, and package forwarder copies those of topics.
 //
 // A message that is published to an exchange is routed at once, and its copies are ordinary sends with the rights of their bindings'
-// creators. So the answer speaks for all copies, and the exchange stores nothing.
+// creators. So the answer speaks for all copies, and the exchange stores nothing. Only package queues lets a message wait at a delayed exchange.
 package routing

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
@@ -82,16 +83,34 @@ func (s *Service) CreateExchange(ctx context.Context, c *broker.Caller, e graph.
 	if err := cmp.Or(s.manage.Admit(c, admission.Create, admission.Exchange.Named(e.Name)), CheckExchange(&e)); err != nil {
 		return Exchange{}, err
 	}
-	err := s.change(ctx, c, func() (edit, error) {
+	err := s.changeExchange(ctx, c, &e, func() (edit, error) {
 		switch old := s.graph().Exchange(e.Name); {
-		case old != nil && old.Type == e.Type && old.Alternate == e.Alternate:
+		case old != nil && old.Type == e.Type && old.Delayed == e.Delayed && old.Alternate == e.Alternate:
 			return edit{}, nil
 		case old != nil:
-			return edit{}, refusal.New(refusal.Conflict, "exchange %s exists already, with the type %s and the alternate %q", e.Name, old.Type, old.Alternate)
+			return edit{}, refusal.New(refusal.Conflict, "exchange %s exists already, with the type %s and the alternate %q", e.Name, old.Type.Describe(old.Delayed), old.Alternate)
 		}
 		return putExchange(&e), cmp.Or(s.checkExchangeLimit(), s.checkAlternate(c, &e))
 	})
 	return s.describeExchange(&e), err
+}
+
+// changeExchange is change for the creation of an exchange. The first delayed one gives all shards the topic for due messages.
+func (s *Service) changeExchange(ctx context.Context, c *broker.Caller, e *graph.Exchange, plan func() (edit, error)) error {
+	if !e.Delayed {
+		return s.change(ctx, c, plan)
+	}
+	defer s.manage.Settle(ctx)
+	return s.change(ctx, c, func() (edit, error) {
+		planned, err := plan()
+		if err == nil {
+			err = s.control.RequireFormat(ctx, entry.FormatRouting)
+		}
+		if err == nil {
+			err = s.control.Registry.EnsureQueueEverywhere(ctx, admission.DelayedTopic)
+		}
+		return planned, err
+	})
 }
 
 func putExchange(e *graph.Exchange) edit {
@@ -129,7 +148,7 @@ func (s *Service) UpdateExchange(ctx context.Context, c *broker.Caller, name str
 		if old == nil {
 			return edit{}, noExchange(name)
 		}
-		if e = (graph.Exchange{Name: name, Type: old.Type, Alternate: change.Alternate, Declaration: old.Declaration}); e == *old {
+		if e = (graph.Exchange{Name: name, Type: old.Type, Alternate: change.Alternate, Delayed: old.Delayed, Declaration: old.Declaration}); e == *old {
 			return edit{}, nil
 		}
 		err := cmp.Or(CheckExchange(&e), s.checkAlternate(c, &e))

@@ -119,6 +119,9 @@ func (s *Service) Binding(ctx context.Context, c *broker.Caller, name string) (B
 			return Binding{}, err
 		}
 	}
+	if name == graph.DueBinding.Name && s.manage.HasTopic(admission.DelayedTopic) {
+		return s.measure(ctx, &graph.DueBinding.Row), nil
+	}
 	if b == nil || s.isOrphan(b) {
 		return Binding{}, noBinding(name)
 	}

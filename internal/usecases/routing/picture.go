@@ -36,6 +36,7 @@ type Node struct {
 	Name      graph.Node `json:"name"`
 	Type      graph.Type `json:"type,omitempty" doc:"Of an exchange."`
 	Alternate string     `json:"alternate,omitempty"`
+	Delayed   bool       `json:"delayed,omitempty"`
 	Rate      float64    `json:"rate" doc:"Messages a second into a topic."`
 	Groups    []Group    `json:"groups,omitempty" doc:"That consume a topic; 10 at most."`
 	// MoreGroups counts those that are left out.
@@ -90,7 +91,7 @@ func (s *Service) addNode(nodes map[graph.Node]*Node, n graph.Node) {
 		nodes[n] = &Node{Name: n}
 		name, _ := n.Exchange()
 		if e := s.graph().Exchange(name); e != nil && !n.IsTopic() {
-			nodes[n].Type, nodes[n].Alternate = e.Type, e.Alternate
+			nodes[n].Type, nodes[n].Alternate, nodes[n].Delayed = e.Type, e.Alternate, e.Delayed
 		}
 		if nodes[n].Alternate != "" {
 			n = graph.ExchangeNode(nodes[n].Alternate)

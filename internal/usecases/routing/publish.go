@@ -58,7 +58,12 @@ func (s *Service) Publish(ctx context.Context, c *broker.Caller, exchange string
 		if err != nil {
 			return nil, refusal.New(refusal.Of(err).Reason, "messages[%d]: %v", i, err)
 		}
-		matches := s.match(walk, graph.ExchangeNode(exchange), new(graph.MessageOf(properties)))
+		m := graph.MessageOf(properties)
+		m.MayWait = true
+		matches := s.match(walk, graph.ExchangeNode(exchange), &m)
+		if delays := walk.Delays(); len(delays) > 0 {
+			return nil, invalid("messages[%d]: exchange %s delays only the messages of AMQP and STOMP: use delay_ms instead of the property %s", i, delays[0].Exchange, graph.DelayHeader)
+		}
 		if total += len(matches); total > MaxFanOut {
 			return nil, invalid("the messages up to messages[%d] would have %d copies, and the limit of a request is %d: nothing was stored", i, total, MaxFanOut)
 		}

@@ -77,8 +77,8 @@ func (p *plan) planRouting(f *file) {
 func (p *plan) planExchange(g *graph.Graph, f *file, e graph.Exchange) []step {
 	before, err := g.Exchange(e.Name), routing.CheckExchange(&e)
 	switch defined := slices.ContainsFunc(f.Exchanges, func(other graph.Exchange) bool { return other.Name == e.Alternate }); {
-	case before != nil && before.Type != e.Type:
-		err = fmt.Errorf("it has the type %s, which cannot be changed: delete it first", before.Type)
+	case before != nil && (before.Type != e.Type || before.Delayed != e.Delayed):
+		err = fmt.Errorf("it has the type %s, which cannot be changed: delete it first", before.Type.Describe(before.Delayed))
 	case e.Alternate != "" && !defined && g.Exchange(e.Alternate) == nil:
 		err = fmt.Errorf("its alternate %.200q does not exist", e.Alternate)
 	case e.Alternate != "":
@@ -89,7 +89,7 @@ func (p *plan) planExchange(g *graph.Graph, f *file, e graph.Exchange) []step {
 	}
 	g.SetExchange(e.Name, &e)
 	if before == nil {
-		before = &graph.Exchange{Name: e.Name, Type: e.Type}
+		before = &graph.Exchange{Name: e.Name, Type: e.Type, Delayed: e.Delayed}
 		p.change("exchange", e.Name, false, nil, p.post("/exchanges", before))
 	} else {
 		p.change("exchange", e.Name, true, definitions.Differences(before, e))

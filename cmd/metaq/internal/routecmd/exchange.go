@@ -35,8 +35,9 @@ func newExchangeCreate() *cobra.Command {
 	}
 	kind := cmd.Flags().String("type", string(graph.Direct), "`TYPE` direct (by the tag), topic (by patterns of the tag), headers (by properties), selector (by JMS selectors) or fanout (all)")
 	alternate := cmd.Flags().String("alternate", "", alternateUsage)
+	delayed := cmd.Flags().Bool("delayed", false, "route a message of an AMQP client when the milliseconds in its header x-delay have passed")
 	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
-		e := graph.Exchange{Name: exchangeName(c.Args[0]), Type: graph.Type(*kind), Alternate: exchangeName(*alternate)}
+		e := graph.Exchange{Name: exchangeName(c.Args[0]), Type: graph.Type(*kind), Alternate: exchangeName(*alternate), Delayed: *delayed}
 		return c.Change(ctx, http.MethodPost, "/exchanges", e, "exchange "+e.Name+" of the type "+*kind+" is there; bindings name it "+string(graph.ExchangeNode(e.Name)))
 	})
 }
@@ -45,7 +46,7 @@ func newExchangeList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the exchanges", Example: "  metaq route exchange list"}
 	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, "/exchanges?limit=1000", 0, []any{"EXCHANGE", "TYPE", "BINDINGS", "ALTERNATE"}, func(e routing.Exchange) []any {
-			return []any{e.Name, e.Type, e.Bindings, cli.OrDash(e.Alternate)}
+			return []any{e.Name, e.Type.Describe(e.Delayed), e.Bindings, cli.OrDash(e.Alternate)}
 		})
 	})
 }

@@ -152,7 +152,7 @@ func (d *drawing) node(name graph.Node, indent string) {
 	if name.IsTopic() {
 		fmt.Fprintf(d, "%s (%s/s)", shown(name), rate(n.Rate))
 	} else {
-		fmt.Fprintf(d, "%s (%s)", name, n.Type)
+		fmt.Fprintf(d, "%s (%s)", name, n.Type.Describe(n.Delayed))
 	}
 	branches := d.branches(n)
 	if d.expanded[name] && len(branches) > 0 {

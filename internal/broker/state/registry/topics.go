@@ -126,6 +126,16 @@ func (reg *Registry) EnsureQueue(ctx context.Context, name string) error {
 	return reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite})
 }
 
+// EnsureQueueEverywhere is EnsureQueue for all shards, also where new topics lie on some only. REQUIRES: this is the control shard.
+func (reg *Registry) EnsureQueueEverywhere(ctx context.Context, name string) error {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	if _, ok := reg.store.CatalogTopic(name); ok {
+		return nil
+	}
+	return reg.store.Do(ctx, &entry.PutTopic{Topic: entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite}})
+}
+
 // EnsureQueues is EnsureQueue for a topic that needs n queues at least; one that has fewer grows.
 func (reg *Registry) EnsureQueues(ctx context.Context, name string, n int32) error {
 	reg.Changing.Lock()

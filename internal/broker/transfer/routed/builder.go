@@ -138,6 +138,7 @@ func (b *builder) addPart(ctx context.Context, j *job, p *Part, callers []client
 	result.Marks = c.marks
 	mark, topic := &c.marks[len(c.marks)-1], []byte(p.Topic.Name)
 	t, ok := b.store.Topic(p.Topic.Name)
+	ranked := sending.RequiredType(&t) == sending.TypePriority
 	if mark.Epoch > p.Epoch {
 		result.Refusal = &refusal.Error{Reason: refusal.Conflict, Text: "a later leader of shard " + j.Source.Shard + " has begun to forward"}
 	} else if len(p.Records) > 0 && (!ok || t.ID != p.Topic.ID) {
@@ -157,10 +158,16 @@ func (b *builder) addPart(ctx context.Context, j *job, p *Part, callers []client
 		if err := b.makeSpace(ctx, len(stored)+sending.RecordOverhead); err != nil {
 			return err
 		}
-		binding := j.Senders[p.Senders[i]].Binding
-		pause, err := b.addCopy(&original, topic, p.Queues[i], binding, &callers[p.Senders[i]])
-		if refusal.Is(err, refusal.MessageIllegal) {
-			err = b.addDeadLetter(ctx, &original, topic, binding, refusal.Of(err))
+		sender := &j.Senders[p.Senders[i]]
+		var pause time.Duration
+		var err error
+		if sender.Stopped != "" {
+			err = refusal.New(refusal.NoPermission, "%s", sender.Stopped)
+		} else {
+			pause, err = b.addCopy(&original, topic, p.Queues[i], ranked, sender.Binding, &callers[p.Senders[i]])
+		}
+		if sender.Stopped != "" || refusal.Is(err, refusal.MessageIllegal) {
+			err = b.addDeadLetter(ctx, &original, topic, sender.Binding, refusal.Of(err))
 		}
 		if err != nil {
 			result.Refusal = refusal.Of(err)
@@ -178,9 +185,15 @@ func (b *builder) missingTopic(name string) *refusal.Error {
 }
 
 // addCopy treats a copy like a send of the binding's creator. A rate limit lets it pass, and asks for a pause before the next one.
-func (b *builder) addCopy(original *message.Record, topic []byte, queue int32, binding string, by *clients.Caller) (pause time.Duration, _ error) {
+// ranked says that the topic has priorities.
+func (b *builder) addCopy(original *message.Record, topic []byte, queue int32, ranked bool, binding string, by *clients.Caller) (pause time.Duration, _ error) {
 	whole := overflow.Whole(original)
 	b.properties = appendCopied(b.properties[:0], whole.Properties, binding)
+	if ranked {
+		if d, ok := DelayedOf(whole.Properties); ok {
+			b.properties = sending.AppendNumber(b.properties, 0, message.PropertyPriority, int64(d.Priority))
+		}
+	}
 	b.request = sending.Request{
 		Topic: topic, QueueID: queue, SysFlag: whole.SysFlag &^ message.FlagTransactionMask, Flag: whole.Flag, BornTime: whole.BornTime, MaxReconsume: -1,
 		Properties: b.properties, Body: whole.Body, Caller: by, BornHost: whole.BornHost, StoreHost: b.host,
@@ -207,7 +220,7 @@ func (b *builder) addCopy(original *message.Record, topic []byte, queue int32, b
 // appendCopied appends the properties of a copy. Those that would delay it, or lead it to other queues, are left out.
 func appendCopied(dst, properties []byte, binding string) []byte {
 	for name, value := range message.Properties(properties) {
-		if !sending.DirectsDelivery(name) && !sending.LeadsElsewhere(name) && string(name) != message.PropertyBinding {
+		if !sending.DirectsDelivery(name) && !sending.LeadsElsewhere(name) && string(name) != message.PropertyBinding && string(name) != propertyDelayed {
 			dst = append(append(append(append(dst, name...), 1), value...), 2)
 		}
 	}

@@ -38,6 +38,8 @@ func (d *Delivery) isConsistent() bool {
 type Sender struct {
 	Binding  string
 	Identity admission.Identity
+	// Stopped, if set, says why the binding does not act. Its copies then become dead letters.
+	Stopped string
 }
 
 // Part is the copies for one topic, in the order of their originals. A part without copies only ends the earlier epochs.

@@ -3,6 +3,7 @@ package mapping
 import (
 	"bytes"
 	"encoding/base64"
+	"math"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -11,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -130,6 +132,9 @@ func ContentOf(d *queues.Delivery) Content {
 			c.Properties = withHeader(c.Properties, text(queues.OwnPrefix+"STILL_COMPRESSED", err.Error()))
 		}
 	}
+	if d.Waited > 0 {
+		c.Properties = withHeader(c.Properties, delayHeader(d.Waited))
+	}
 	if len(d.Deaths) > 0 {
 		c.Properties = withDeaths(c.Properties, d.Deaths)
 		if d.OpenKeys == 0 && len(d.Deaths[0].OpenKeys) > 0 { // the queue has replaced the keys
@@ -174,6 +179,14 @@ func propertiesOf(m *queues.Message) (p wire.Properties) {
 		p = with(p, wire.Priority, wire.Uint8Value(m.Priority))
 	}
 	return with(p, wire.DeliveryMode, wire.Uint8Value(persistent))
+}
+
+// delayHeader tells a consumer that a message was delayed. Older clients read only an integer of 32 bits there.
+func delayHeader(ms int64) wire.Field {
+	if ms > math.MaxInt32 {
+		return wire.Field{Name: graph.DelayHeader, Value: wire.Int64Value(-ms)}
+	}
+	return wire.Field{Name: graph.DelayHeader, Value: wire.Int32Value(int32(-ms))}
 }
 
 // withDeaths adds the headers by which RabbitMQ tells the history of a dead letter.

@@ -59,10 +59,16 @@ type batch struct {
 	parts   []*part
 	byLink  map[*link]*part
 	heads   []head // of the request's records
-	senders map[*graph.Binding]int32
+	senders map[senderKey]int32
 
 	results []routed.Result
 	err     error
+}
+
+// senderKey is the last binding of a path, and why that path is stopped.
+type senderKey struct {
+	binding *graph.Binding
+	stop    error
 }
 
 // part is the copies of a batch for one link.
@@ -79,7 +85,7 @@ type part struct {
 
 func (s *step) batchFor(shard string) *batch {
 	if s.batches[shard] == nil {
-		s.batches[shard] = &batch{shard: shard, byLink: map[*link]*part{}, senders: map[*graph.Binding]int32{}}
+		s.batches[shard] = &batch{shard: shard, byLink: map[*link]*part{}, senders: map[senderKey]int32{}}
 		s.batches[shard].request.Source = s.id
 	}
 	return s.batches[shard]
@@ -93,23 +99,31 @@ func (b *batch) partFor(l *link) *part {
 	return b.byLink[l]
 }
 
-// add adds a copy. It fails if the creator of its binding has just been removed.
+// add adds a copy, which becomes a dead letter if its path is stopped. It fails if the creator of its binding has just been removed.
 func (p *part) add(users *graph.Replica, path *graph.Path, at head, stored []byte, queue int32) error {
-	b := p.batch
-	sender, known := b.senders[path.Binding]
+	b, key := p.batch, senderKey{path.Binding, path.Stop}
+	sender, known := b.senders[key]
 	if !known {
-		id, err := users.Identity(&path.Binding.Creator)
+		by, err := senderOf(users, path)
 		if err != nil {
 			return err
 		}
 		sender = int32(len(b.request.Senders))
-		b.senders[path.Binding], b.request.Senders = sender, append(b.request.Senders, routed.Sender{Binding: path.Binding.Name, Identity: id})
+		b.senders[key], b.request.Senders = sender, append(b.request.Senders, by)
 	}
 	if n := len(b.heads); n == 0 || b.heads[n-1].offset != at.offset {
 		b.heads, b.request.Records = append(b.heads, at), append(b.request.Records, stored)
 	}
 	p.Records, p.Senders, p.Queues, p.paths = append(p.Records, int32(len(b.heads)-1)), append(p.Senders, sender), append(p.Queues, queue), append(p.paths, path)
 	return nil
+}
+
+func senderOf(users *graph.Replica, path *graph.Path) (routed.Sender, error) {
+	if path.Stop != nil {
+		return routed.Sender{Binding: path.Binding.Name, Stopped: path.Stop.Error()}, nil
+	}
+	id, err := users.Identity(&path.Binding.Creator)
+	return routed.Sender{Binding: path.Binding.Name, Identity: id}, err
 }
 
 // send starts the deliveries of a step, and frees its slot when they have ended.

@@ -18,6 +18,11 @@
 // ends, before it sends a copy. It then skips each message that an earlier epoch has copied. For that it needs the final marks of that
 // epoch, which a shard reports once it has refused to take more of it.
 //
+// # Delayed exchanges
+//
+// A message of a delayed exchange is a timer for a topic of the server, which is a source with one binding: [graph.DueBinding]. All users
+// share that topic, so a copy that comes through a stopped binding becomes a dead letter instead of holding its target.
+//
 // # Order
 //
 // A copy's queue follows from its order key as a producer's does, so a resize of the destination keeps the order as usual. A message

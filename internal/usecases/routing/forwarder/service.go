@@ -74,8 +74,20 @@ func (s *Service) catchUp(ctx context.Context) error {
 	return s.control.AwaitApplied(ctx, at)
 }
 
+// sourceTopics lists the topics from which bindings lead.
+func (s *Service) sourceTopics() []graph.Node {
+	topics := s.graph.Graph().Sources()
+	if _, ok := s.control.CatalogTopic(admission.DelayedTopic); ok {
+		topics = append(topics, admission.DelayedTopic)
+	}
+	return topics
+}
+
 // bindingsOf lists the bindings of a topic that have effect, the oldest first.
 func (s *Service) bindingsOf(topic routed.Topic) []*graph.Binding {
+	if topic.Name == admission.DelayedTopic {
+		return []*graph.Binding{graph.DueBinding}
+	}
 	return slices.DeleteFunc(s.graph.Graph().From(topic.Name), func(b *graph.Binding) bool { return b.FromID != topic.ID })
 }
 

@@ -57,13 +57,14 @@ func (s *Service) Lead(ctx context.Context, b *broker.Broker) error {
 	s.led.Store(b, sh)
 	defer s.led.CompareAndDelete(b, sh)
 	for ctx.Err() == nil {
-		changed := graph.Bindings.Changed(s.control.Records)
+		bindings, exchanges := graph.Bindings.Changed(s.control.Records), graph.Exchanges.Changed(s.control.Records)
 		if sh.isNeeded() {
 			sh.run(ctx)
 			continue
 		}
 		select {
-		case <-changed:
+		case <-bindings:
+		case <-exchanges: // the first delayed one has brought its topic
 		case <-ctx.Done():
 		}
 	}
@@ -71,7 +72,7 @@ func (s *Service) Lead(ctx context.Context, b *broker.Broker) error {
 }
 
 func (s *shard) isNeeded() bool {
-	return len(s.graph.Graph().Sources()) > 0 || progressTable.Len(s.broker.Records) > 0 || s.broker.Routed.HasCursors()
+	return len(s.sourceTopics()) > 0 || progressTable.Len(s.broker.Records) > 0 || s.broker.Routed.HasCursors()
 }
 
 // run follows the bindings and the shard's topics for as long as it is needed.
@@ -114,7 +115,7 @@ func (s *shard) run(ctx context.Context) {
 // reconcile starts and stops queues, and wakes those whose bindings have changed.
 func (s *shard) reconcile(ctx context.Context) {
 	wanted := map[routed.Topic]bool{}
-	for _, name := range s.graph.Graph().Sources() {
+	for _, name := range s.sourceTopics() {
 		t, _ := s.broker.Topic(string(name))
 		topic := routed.Topic{Name: string(name), ID: t.ID}
 		if bindings := s.bindingsOf(topic); len(bindings) > 0 {

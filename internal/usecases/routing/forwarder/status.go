@@ -228,7 +228,7 @@ func (s *Service) Figures() []sample.Binding {
 	var list []sample.Binding
 	g := s.graph.Graph()
 	for b := range s.led.Range {
-		for _, topic := range g.Sources() {
+		for _, topic := range s.sourceTopics() {
 			list = append(list, s.Progress(b.(*broker.Broker), string(topic), 0)...) //nolint:forcetypeassert // the map has nothing else
 		}
 	}

@@ -27,6 +27,8 @@ type Message struct {
 	FurtherTags []string
 	// FurtherHeaders name headers that have no text. They match only a binding that takes any value.
 	FurtherHeaders []string
+	// MayWait lets delayed exchanges hold the message back; see [Walk.Delays].
+	MayWait bool
 }
 
 // MessageOf returns the message that has some properties.

@@ -273,6 +273,13 @@ func (g *Graph) Destinations(b *Binding) map[string]uint64 {
 		}
 	}
 	visit(b.To, b)
+	if b == DueBinding {
+		for name, e := range g.exchanges {
+			if e.Delayed {
+				visit(ExchangeNode(name), b)
+			}
+		}
+	}
 	return topics
 }
 

@@ -49,8 +49,17 @@ type Exchange struct {
 	Name      string `json:"name"`
 	Type      Type   `json:"type" enum:"direct,fanout,topic,headers,selector"`
 	Alternate string `json:"alternate,omitempty" doc:"The exchange that gets the messages which match no binding."`
+	Delayed   bool   `json:"delayed,omitempty" doc:"It routes a message of an AMQP client when the milliseconds in its header x-delay have passed."`
 
 	Declaration Declaration `json:"declaration,omitzero" required:"false"`
+}
+
+// Describe returns a type as people read it, with whether its exchange is delayed.
+func (t Type) Describe(delayed bool) string {
+	if delayed {
+		return string(t) + ", delayed"
+	}
+	return string(t)
 }
 
 // Declaration is what a client has said about an exchange that it has declared.

@@ -47,6 +47,7 @@ type Walk struct {
 	headers jms.Lookup // of the message; nil until a selector needs them
 	number  int
 	matches []Match
+	delays  []Delay
 }
 
 // NewWalk begins a walk. check says why a binding may not act, and must not use the graph.
@@ -60,7 +61,9 @@ func (w *Walk) FromTopic(bindings []*Binding, m *Message) []Match {
 	defer w.graph.mu.RUnlock()
 	w.begin(m)
 	for _, b := range bindings {
-		if b.condition.matches(m, &w.patterns) {
+		if b == DueBinding {
+			w.followDue()
+		} else if b.condition.matches(m, &w.patterns) {
 			w.follow(nil, b)
 		}
 	}
@@ -77,7 +80,7 @@ func (w *Walk) FromExchange(name string, m *Message) []Match {
 }
 
 func (w *Walk) begin(m *Message) {
-	w.message, w.headers, w.number, w.matches = m, nil, w.number+1, w.matches[:0]
+	w.message, w.headers, w.number, w.matches, w.delays = m, nil, w.number+1, w.matches[:0], w.delays[:0]
 }
 
 func (w *Walk) visitOf(n Node) *visit {
@@ -127,7 +130,7 @@ func (w *Walk) reach(v *visit, by *Path) {
 }
 
 func (w *Walk) exchange(n *node, by *Path) {
-	if n == nil || n.exchange == nil {
+	if n == nil || n.exchange == nil || w.waitsAt(n.exchange, by) {
 		return
 	}
 	matched := false
