@@ -1,6 +1,7 @@
 package amqp_test
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,5 +24,17 @@ func TestAnAcknowledgementAfterTheEndOfItsLeaseClosesTheChannel(t *testing.T) {
 	e := slow.refused(wire.PreconditionFailed, &wire.QueueDeclare{Queue: "tasks", Passive: true})
 	require.Contains(t, e.Text, "its lease has ended")
 	other.close()
+	require.Equal(t, "a'", r.dial(0).drain("tasks"))
+}
+
+func TestAMessageThatReturnsToAHeldGroupIsRedelivered(t *testing.T) {
+	r := newRig(t, 1, nil)
+	c := r.dial(0)
+	c.declare("tasks")
+	c.publish("", "tasks", "a")
+	c.get("tasks", false)
+	require.NoError(t, r.api(http.MethodPost, "/groups/tasks/breaker/open", nil, nil))
+	c.close()
+	require.NoError(t, r.api(http.MethodPost, "/groups/tasks/breaker/close", nil, nil))
 	require.Equal(t, "a'", r.dial(0).drain("tasks"))
 }

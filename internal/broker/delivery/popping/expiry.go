@@ -320,7 +320,7 @@ func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery,
 	if message.IsDLQTopic(e.Topic) {
 		rec.ReconsumeTimes = 0 // those were the attempts of the group that gave it up
 	}
-	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Blocks(&g) {
+	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Blocks(&g) && !isFirstWork(e) {
 		spared := *e
 		spared.Uncounted = true
 		e, r.Ended = &spared, &spared

@@ -38,7 +38,7 @@ func (s *keyScan) claim(_ message.QueueOffset, props []byte) match.Verdict {
 func (s *keyScan) queued(chosen []queue.Entry) []entry.Queued {
 	list := make([]entry.Queued, len(chosen))
 	for i, e := range chosen {
-		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}, Key: uint64(e.Offset) + 1}
+		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}, Key: workKey(e.Offset)}
 		if s.Claim != nil {
 			list[i].Key = s.keys[i]
 		}

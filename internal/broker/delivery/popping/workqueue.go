@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -23,6 +24,13 @@ func (r *Request) MaxMessages() int32 {
 	}
 	return MaxPop
 }
+
+// workKey is the message group of a message in a work queue.
+func workKey(offset message.QueueOffset) uint64 { return uint64(offset) + 1 }
+
+// isFirstWork reports whether a lease was the first of a message in a work queue. That attempt counts also while a breaker holds the group,
+// because it tells the next consumer that another one may have seen the message.
+func isFirstWork(e *pop.Ended) bool { return e.Queued && e.Attempts == 0 && e.Key == workKey(e.Offset) }
 
 // selectLowest selects the messages with the lowest offsets that have no lease: the waiting ones and then, by c, new ones. It stops at the
 // first message that the answer cannot take, so that no later one overtakes it.

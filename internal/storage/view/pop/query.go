@@ -103,6 +103,7 @@ type Ended struct {
 	Uncounted    bool           // the next delivery counts no attempt
 	Queued       bool           // it belongs to the list of a message group
 	Attempts     int32          // see [Queued]
+	Key          uint64         // likewise
 }
 
 // message describes the message at base+i.
@@ -112,7 +113,7 @@ func (l *lease) message(i int) Ended {
 		Group: t.group, Topic: t.topic, Queue: l.queue.id, Offset: l.base + message.QueueOffset(i), Place: l.location(i), Popped: l.first, Uncounted: l.uncounted,
 	}
 	if m := l.queue.fifo.find(e.Offset); m != nil {
-		e.Queued, e.Attempts = true, m.Attempts
+		e.Queued, e.Attempts, e.Key = true, m.Attempts, m.Key
 	}
 	return e
 }
