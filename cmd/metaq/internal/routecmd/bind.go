@@ -23,7 +23,7 @@ func filterFlags(cmd *cobra.Command) func() (graph.Filter, error) {
 	var headers []string
 	flags := cmd.Flags()
 	flags.StringVar(&f.Tags, "tags", "", "from a topic: only these `TAGS`, like 'paid || shipped'")
-	flags.StringVar(&f.Selector, "selector", "", "from a selector exchange: a JMS selector, as the Erlang `TERM` that RabbitMQ's JMS client makes of it")
+	flags.StringVar(&f.Selector, "selector", "", "from a selector exchange: a JMS selector, as the `TEXT` of the Erlang term that RabbitMQ's JMS client makes of it")
 	flags.StringVar(&f.SQL, "sql", "", "from a topic: only the messages that meet an SQL92 `CONDITION`")
 	flags.StringVar(&f.Pattern, "pattern", "", "from a topic or a topic exchange: a `PATTERN` for the tag, with * for one word and # for any number")
 	flags.StringVar(&f.Key, "routing-key", "", "from a direct exchange: the routing `KEY`, which is the tag")
