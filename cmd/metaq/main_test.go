@@ -81,7 +81,7 @@ func settingsFor(t *testing.T, dir string) daemon.Settings {
 	t.Helper()
 	s, _, err := daemon.Load(daemon.Sources{Flags: map[string]string{
 		"data": filepath.Join(dir, "data"), "ready-file": filepath.Join(dir, "ready"),
-		"nameserver-port": "0", "broker-port": "0", "grpc-port": "0", "http-port": "0", "kafka-port": "0", "amqp-port": "0",
+		"nameserver-port": "0", "broker-port": "0", "grpc-port": "0", "http-port": "0", "kafka-port": "0", "amqp-port": "0", "stomp-port": "0",
 	}})
 	require.NoError(t, err)
 	return s

@@ -18,7 +18,7 @@ import (
 // serverFlags are the settings that have a flag of their own; all others are given with --set.
 var serverFlags = []string{
 	"data", "bind", "allow-anonymous", daemon.RequireAuthentication, "nameserver-port", "broker-port", "vip-port", "grpc-port", "http-port",
-	"kafka-port", "amqp-port", "cluster", "shard", "durability", "sync-interval", "advertise", "nameservers", "ready-file", "log-level", "join", "learner", "cluster-secret-file",
+	"kafka-port", "amqp-port", "stomp-port", "cluster", "shard", "durability", "sync-interval", "advertise", "nameservers", "ready-file", "log-level", "join", "learner", "cluster-secret-file",
 	"zone", "region",
 }
 

@@ -23,6 +23,8 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
+		"heart-beat", "reply-to", "content-type", "content-encoding", "correlation-id", "user-id", "app-id", "amqp-message-id", "client-individual",
+		"prefetch-count", "auto-delete", "receipt-id", // STOMP's
 		"drop-head", "reject-publish", "reject-publish-dlx", "message-id", "alternate-exchange", "all-with-x", "any-with-x",
 	}
 	ci, err := os.ReadFile("../../.ci/run")

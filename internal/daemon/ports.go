@@ -17,13 +17,14 @@ const (
 	ListenerHTTP       = "http"
 	ListenerKafka      = "kafka"
 	ListenerAMQP       = "amqp"
+	ListenerSTOMP      = "stomp"
 )
 
 // Listeners names all listeners, in the order of their settings.
-var Listeners = []string{ListenerNameserver, ListenerBroker, ListenerVIP, ListenerGRPC, ListenerHTTP, ListenerKafka, ListenerAMQP}
+var Listeners = []string{ListenerNameserver, ListenerBroker, ListenerVIP, ListenerGRPC, ListenerHTTP, ListenerKafka, ListenerAMQP, ListenerSTOMP}
 
 // dedicated names the listeners that serve one protocol, whose frames cannot be told from those of the classic protocol.
-var dedicated = []string{ListenerKafka, ListenerAMQP}
+var dedicated = []string{ListenerKafka, ListenerAMQP, ListenerSTOMP}
 
 // DeclareListener adds a dedicated listener with its setting NAME-port, which is off by default. It may only be called while the program is initialized.
 func DeclareListener(name, help string) {

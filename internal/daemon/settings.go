@@ -121,7 +121,7 @@ type Settings struct {
 	KafkaSessionTimeout time.Duration
 
 	KafkaMaxTransactionTimeout time.Duration
-	ConsumerTimeout time.Duration
+	ConsumerTimeout            time.Duration
 	MaxTransactionalIDs        int
 
 	LockLease              time.Duration

@@ -76,10 +76,11 @@ var Table = slices.Concat([]Setting{
 	},
 	dedicatedPort(ListenerKafka, "Port of [Kafka's clients](../guides/kafka.md), usually 9092. Set it on all nodes of a cluster."),
 	dedicatedPort(ListenerAMQP, "Port of [RabbitMQ's clients](amqp.md), usually 5672."),
+	dedicatedPort(ListenerSTOMP, "Port of [STOMP](stomp.md), also over WebSocket, usually 61613."),
 	{
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
 		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +
-			"gRPC clients follow only a rule for `grpc`; Kafka's follow one for `kafka` or for all listeners. Rules for nameserver, vip, http and amqp are accepted but have no effect.",
+			"gRPC clients follow only a rule for `grpc`; Kafka's follow one for `kafka` or for all listeners. Rules for nameserver, vip, http, amqp and stomp are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
 	}, {
 		Name: "external-ports", Group: "Listeners", Unit: "`listener=port,…`",
@@ -422,7 +423,7 @@ var Table = slices.Concat([]Setting{
 		binding: integer(func(s *Settings) *int { return &s.MetricsMaxLags }, 0, 1_000_000),
 	}, {
 		Name: "http-hosts", Group: "Operation", Reloadable: true,
-		Help:    "Names under which the HTTP API and the console answer while there are no users, separated by commas; `*` allows any. IP addresses, localhost and the server's own names always work.",
+		Help:    "Names under which the HTTP API and the console answer while there are no users, separated by commas; `*` allows any. IP addresses, localhost and the server's own names always work. Web pages from these hosts may use [STOMP](stomp.md#websocket).",
 		binding: optionalText(func(s *Settings) *string { return &s.HTTPHosts }),
 	}, {
 		Name: "max-audit-events", Group: "Operation", Default: "20000", Reloadable: true,

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/amqp"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
+	"github.com/metaqio/metaq/internal/protocols/stomp"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
@@ -21,4 +22,9 @@ func (n *Server) openQueues(g *gateway.Gateway, replica *graph.Replica) {
 
 func (n *Server) openAMQP(l *frontend.Listener) frontend.Server {
 	return amqp.New(amqp.Options{Listener: l, Queues: n.queues, Version: n.opts.Version})
+}
+
+func (n *Server) openSTOMP(l *frontend.Listener) frontend.Server {
+	hosts := func() []string { return n.apiConfig(n.settings().Settings).Hosts }
+	return stomp.New(stomp.Options{Listener: l, Queues: n.queues, Version: n.opts.Version, PageHosts: hosts})
 }

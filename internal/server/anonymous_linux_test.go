@@ -93,7 +93,7 @@ func requireRefusals(t *testing.T, routes map[string]int, address string) {
 func openAllPorts(t *testing.T) *server.Server {
 	s, err := server.Settings(map[string]string{
 		"segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "profiling": "true", "require-authentication": "true",
-		"nameserver-port": "0", "broker-port": "0", "vip-port": "0", "grpc-port": "0", "http-port": "0", "kafka-port": "0", "amqp-port": "0",
+		"nameserver-port": "0", "broker-port": "0", "vip-port": "0", "grpc-port": "0", "http-port": "0", "kafka-port": "0", "amqp-port": "0", "stomp-port": "0",
 		"data": t.TempDir(),
 	})
 	require.NoError(t, err)

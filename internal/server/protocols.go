@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -20,6 +19,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/protocols/kafka"
+	"github.com/metaqio/metaq/internal/protocols/stomp"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
@@ -31,6 +32,7 @@ func (n *Server) protocols() []frontend.Protocol {
 		{Name: admission.GRPC, IdleTime: grpcapi.IdleTime, Open: n.openGRPC},
 		{Name: admission.Kafka, IdleTime: kafka.IdleTime, Open: n.openKafka},
 		{Name: admission.AMQP, IdleTime: amqp.IdleTime, Open: n.openAMQP},
+		{Name: admission.STOMP, IdleTime: stomp.IdleTime, HTTPPrefix: stomp.HTTPPrefix, Open: n.openSTOMP},
 	}, registeredProtocols...)
 }
 
@@ -99,13 +101,13 @@ func (f *frontends) stats() []monitoring.Protocol {
 	return list
 }
 
-// dedicatedListeners returns, by listener name, the function that takes the connections of each single-protocol port. The result is for
+// dedicatedListeners returns, by listener name, what takes the connections of each single-protocol port. The result is for
 // [remoting.Options.Dedicated].
-func (n *Server) dedicatedListeners() map[string]func(net.Conn) {
-	all := map[string]func(net.Conn){}
+func (n *Server) dedicatedListeners() map[string]remoting.Dedicated {
+	all := map[string]remoting.Dedicated{}
 	for _, l := range n.listeners {
 		if protocol := daemon.DedicatedProtocol(l.Name); protocol != "" {
-			all[l.Name] = n.frontends.listeners[protocol].Put
+			all[l.Name] = n.frontends.listeners[protocol].Dedicated()
 		}
 	}
 	return all

@@ -6,6 +6,7 @@ const (
 	GRPC       = "grpc"
 	Kafka      = "kafka"
 	AMQP       = "amqp"
+	STOMP      = "stomp"
 	HTTP       = "http"       // the API and the console
 	Monitoring = "monitoring" // the pages beside the metrics, for a caller without credentials
 	Binding    = "binding"    // a binding, with the rights of its creator
@@ -63,6 +64,7 @@ var protocols = []knownProtocol{
 	{GRPC, Traits{Title: "gRPC", PopsOnly: true, SpreadsCalls: true, FollowsFIFOTopics: true, ChecksMessageTypes: true}},
 	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true, CountsPartitions: true}},
 	{AMQP, Traits{Title: "AMQP", Memberless: true}},
+	{STOMP, Traits{Title: "STOMP", Memberless: true}},
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
 	{Binding, Traits{ChecksMessageTypes: true}},

@@ -15,7 +15,8 @@
 //   - Shutdown cancels blocking waits, such as long polls, at once, and gives other requests 2 s to finish.
 //
 // A protocol of length-prefixed frames needs only [Listener.Serve], [Conn.ReadFrame] and [Conn.WriteFrame]; internal/testing/toy is a
-// complete example. gRPC and HTTP use the accept loops of their libraries, and call [Listener.Open] for each connection. RocketMQ's classic
+// complete example. Frames without a length are read from a [Stream].
+// gRPC and HTTP use the accept loops of their libraries, and call [Listener.Open] for each connection. RocketMQ's classic
 // protocol runs on the event loops of package remoting, and shares only the sign-in timeout, the count of failed sign-ins and the memory
 // budget.
 //

@@ -30,6 +30,11 @@ func NewListener(p Protocol, o Options) *Listener {
 	return &Listener{Handoff: remoting.NewHandoff(p.Name), Options: o, protocol: p}
 }
 
+// Dedicated returns what the protocol's own port needs to pass its connections to the listener.
+func (l *Listener) Dedicated() remoting.Dedicated {
+	return remoting.Dedicated{Serve: l.Put, HTTPPrefix: l.protocol.HTTPPrefix}
+}
+
 // IdleTime returns how long a connection may be idle. The setting idle-timeout can only raise the protocol's default, because clients rely
 // on that default.
 func (l *Listener) IdleTime() time.Duration { return max(l.protocol.IdleTime, l.IdleTimeout) }

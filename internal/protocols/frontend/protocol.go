@@ -23,6 +23,8 @@ type Protocol struct {
 	IdleTime time.Duration
 	// HasOwnSignInTimeout turns off the [SignInTimeout] timer, for a protocol whose own timeouts close connections that do not sign in.
 	HasOwnSignInTimeout bool
+	// HTTPPrefix is the beginning of the HTTP requests that the protocol serves on its dedicated port, such as those for a WebSocket.
+	HTTPPrefix string
 	// Open creates the protocol's server on a listener.
 	Open func(*Listener) Server
 }

@@ -25,7 +25,7 @@ var bannedForProtocols = []bannedCode{
 		remedy:  "decide by a field of admission.Traits, not by the name of a protocol",
 	},
 	{
-		in:      []string{"internal/gateway", "internal/protocols/frontend", "internal/protocols/grpcapi", "internal/protocols/kafka/...", "internal/protocols/amqp/...", "internal/usecases/queues"},
+		in:      []string{"internal/gateway", "internal/protocols/frontend", "internal/protocols/grpcapi", "internal/protocols/kafka/...", "internal/protocols/amqp/...", "internal/protocols/stomp/...", "internal/usecases/queues"},
 		pattern: regexp.MustCompile(`sync\.WaitGroup|errgroup\.|time\.AfterFunc|(?m:^\s+go \w)`),
 		remedy:  "start goroutines with package panics, so that a client's input cannot end the process",
 	},

@@ -67,7 +67,7 @@ func startCell(t *testing.T, r row, extra map[string]string) *cell {
 	}
 	maps.Copy(settings, extra)
 	c.encrypts = settings["tls-mode"] == "enforcing"
-	c.node.Start(context.Background(), testcluster.Config{Settings: settings, Kafka: true, AMQP: true, Configure: func(o *server.Options) {
+	c.node.Start(context.Background(), testcluster.Config{Settings: settings, Kafka: true, AMQP: true, STOMP: true, Configure: func(o *server.Options) {
 		o.Log, o.Now = slog.New(slog.NewTextHandler(c, nil)), c.now
 	}})
 	c.server = c.node.WaitOpen()

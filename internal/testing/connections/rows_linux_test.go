@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -31,8 +32,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+	"github.com/metaqio/metaq/internal/protocols/stomp/frame"
 	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/testing/stomptest"
 	"github.com/metaqio/metaq/internal/testing/toy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -76,6 +79,10 @@ var rows = map[string]row{
 	admission.AMQP: {
 		admission.AMQP, "amqp", []byte(wire.ProtocolHeader), []byte(wire.ProtocolHeader + "\x01\x00\x00\x10\x00\x00\x00"),
 		func(_ *testing.T, dial dialer, secret string) client { return &amqpClient{dial: dial, secret: secret} },
+	},
+	admission.STOMP: {
+		admission.STOMP, "stomp", []byte("\n"), []byte("CONNECT\nlogin:"),
+		func(_ *testing.T, dial dialer, secret string) client { return &stompClient{dial: dial, secret: secret} },
 	},
 	admission.HTTP: {admission.HTTP, "broker", []byte("GET /healthz HTTP/1.1\r\n"), []byte("GET /healthz HTTP/1.1\r\nX: "), connectHTTP},
 	toy.Protocol.Name: {
@@ -330,6 +337,45 @@ func (c *amqpClient) amplify() func() error {
 	p, _ := wire.Properties{}.WithHeader("CC", wire.ArrayValue(keys))                       // likewise
 	body := make([]byte, 1<<20)
 	return func() error { return c.publish(p, body) }
+}
+
+type stompClient struct {
+	dial   dialer
+	secret string
+	conn   *stomptest.Conn
+}
+
+func (c *stompClient) call(command string, body []byte, headers ...string) error {
+	if c.conn == nil {
+		raw, err := c.dial()
+		if err != nil {
+			return err
+		}
+		c.conn = stomptest.NewConn(raw)
+		if _, err := c.conn.Connect("login", user, "passcode", c.secret); err != nil {
+			return err
+		}
+	}
+	return c.conn.Call(command, string(body), append(headers, "destination", "/queue/"+topic)...)
+}
+
+func (c *stompClient) send(body []byte) error { return c.call(frame.Send, body) }
+
+func (c *stompClient) receive(padding int) error {
+	err := c.call(frame.Subscribe, make([]byte, padding), "id", "1", "ack", "client")
+	if err == nil {
+		_, err = c.conn.Next(frame.Message)
+	}
+	return err
+}
+
+// amplify has messages with as many headers as fit a frame.
+func (c *stompClient) amplify() func() error {
+	var headers []string
+	for i := range 10_000 {
+		headers = append(headers, strconv.FormatInt(int64(i), 36)+"_", "")
+	}
+	return repeated(16, func() error { return c.call(frame.Send, []byte("x"), headers...) })
 }
 
 type httpClient struct {

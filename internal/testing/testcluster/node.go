@@ -33,6 +33,8 @@ type Config struct {
 	Kafka bool
 	// AMQP does the same for RabbitMQ's clients at [Node.AMQPAddr].
 	AMQP bool
+	// STOMP does the same at [Node.STOMPAddr].
+	STOMP bool
 	// Configure changes the options before the server opens, for example its disk or clock. It may be nil.
 	Configure func(*server.Options)
 }
@@ -56,7 +58,7 @@ type reservedPort struct {
 	port *os.File
 }
 
-// NewNode reserves a free port on loopback, which serves all protocols but Kafka's and AMQP. The node is closed when the test ends.
+// NewNode reserves a free port on loopback, which serves the protocols without a dedicated port. The node is closed when the test ends.
 func NewNode(t TB) *Node {
 	t.Helper()
 	address, port := reserve(t)
@@ -94,6 +96,9 @@ func (n *Node) KafkaAddr() string { return n.dedicated["kafka"].addr }
 // AMQPAddr is [Node.KafkaAddr] for [Config.AMQP].
 func (n *Node) AMQPAddr() string { return n.dedicated["amqp"].addr }
 
+// STOMPAddr is [Node.KafkaAddr] for [Config.STOMP].
+func (n *Node) STOMPAddr() string { return n.dedicated["stomp"].addr }
+
 // Start starts a process, which stops in order when ctx ends. An error of the process fails the test. Start does not wait, because the nodes of a new
 // cluster open only together: see [Node.WaitOpen]. REQUIRES: the last process was stopped or killed.
 func (n *Node) Start(ctx context.Context, c Config) {
@@ -125,7 +130,7 @@ func (n *Node) options(c Config) (o server.Options, err error) {
 	if join := c.Join.addresses(); len(join) > 1 {
 		values["join"] = strings.Join(join, ",")
 	}
-	for protocol, on := range map[string]bool{"kafka": c.Kafka, "amqp": c.AMQP} {
+	for protocol, on := range map[string]bool{"kafka": c.Kafka, "amqp": c.AMQP, "stomp": c.STOMP} {
 		if on {
 			_, values[protocol+"-port"], _ = net.SplitHostPort(n.reserveFor(protocol))
 			o.Listen = n.listen // Options.Listener would be the only port
@@ -208,7 +213,7 @@ func (n *Node) Kill(crash func()) {
 func (n *Node) Close() {
 	n.Stop()
 	n.running.Wait()
-	for _, port := range []*os.File{n.port, n.dedicated["kafka"].port, n.dedicated["amqp"].port} {
+	for _, port := range []*os.File{n.port, n.dedicated["kafka"].port, n.dedicated["amqp"].port, n.dedicated["stomp"].port} {
 		if port != nil {
 			_ = port.Close() // it may be closed already
 		}

@@ -37,9 +37,8 @@ type Options struct {
 	HTTP func(net.Conn)
 	// HTTP2, when set, gets connections that begin with the HTTP/2 preface. It owns them, and has a goroutine of its own.
 	HTTP2 func(net.Conn)
-	// Dedicated maps a listener's name to the handler of its connections that are not TLS, HTTP or from another node. Such a port does not
-	// serve the classic protocol. The handler owns the connection, and has a goroutine of its own.
-	Dedicated map[string]func(net.Conn)
+	// Dedicated maps a listener's name to the protocol that it serves instead of the classic one.
+	Dedicated map[string]Dedicated
 	// Peer, when set, gets connections that begin with PeerPreface. It owns them, and must not block.
 	Peer func(net.Conn)
 	// Beside is another server of the process. This one shares its limit of connections, and its counts of bytes, frames and passes.
@@ -140,4 +139,12 @@ func setDefault[T int | int64 | time.Duration](v *T, d T) {
 	if *v <= 0 {
 		*v = d
 	}
+}
+
+// Dedicated gets the connections of a listener that are not TLS, HTTP or from another node.
+type Dedicated struct {
+	// Serve owns the connection, and has a goroutine of its own.
+	Serve func(net.Conn)
+	// HTTPPrefix, unless it is empty, is the beginning of those HTTP connections that Serve gets too.
+	HTTPPrefix string
 }

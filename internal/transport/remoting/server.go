@@ -299,7 +299,7 @@ func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, f
 	case kindHTTP2:
 		go srv.opts.HTTP2(other)
 	case kindDedicated:
-		go srv.opts.Dedicated[l.name](other)
+		go srv.opts.Dedicated[l.name].Serve(other)
 	case kindPeer:
 		srv.peers.Add(1)
 		c.closed = func() {

@@ -85,11 +85,29 @@ func sniff(b []byte) protocolKind {
 	return kindOther
 }
 
+// claim changes the kind of a connection that begins with b, if that connection is or may be for d.
+func (d Dedicated) claim(kind protocolKind, b []byte) protocolKind {
+	n := min(len(b), len(d.HTTPPrefix))
+	switch {
+	case d.Serve != nil && (kind == kindClassic || kind == kindOther):
+		return kindDedicated
+	case kind != kindHTTP || n == 0 || string(b[:n]) != d.HTTPPrefix[:n]:
+		return kind
+	case n < len(d.HTTPPrefix):
+		return kindUnknown
+	}
+	return kindDedicated
+}
+
 // recognise looks at the first bytes of s and reports whether they are of the classic protocol. If they are not, the
 // connection goes elsewhere; if it is too early to tell, b is kept. rest is b without a header of the PROXY protocol.
 func (c *core) recognise(s *Session, b []byte) (rest []byte, classic bool) {
-	switch kind := sniff(b); {
-	case (kind == kindClassic || kind == kindOther) && s.listener != nil && c.srv.opts.Dedicated[s.listener.name] != nil:
+	kind := sniff(b)
+	if s.listener != nil {
+		kind = c.srv.opts.Dedicated[s.listener.name].claim(kind, b)
+	}
+	switch {
+	case kind == kindDedicated:
 		c.io.handOver(s, kindDedicated, b)
 	case kind == kindClassic && (!c.srv.opts.RequireTLS || s.tls != nil || s.adopted):
 		s.known = true

@@ -122,6 +122,9 @@ func (c *Client) claim(ctx context.Context, topic string) error {
 	return err
 }
 
+// Disown gives up an exclusive queue before the client closes, whereupon that queue is deleted.
+func (c *Client) Disown(ctx context.Context, q *Queue) { c.unclaim(ctx, q.Topic) }
+
 // unclaim gives up a claim, whereupon the leader deletes its queue.
 func (c *Client) unclaim(ctx context.Context, topic string) {
 	c.mu.Lock()
