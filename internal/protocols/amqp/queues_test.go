@@ -173,20 +173,49 @@ func TestARestartKeepsQueuesAndEndsThoseOfConnections(t *testing.T) {
 	require.Equal(t, "1' 2 3", c.drain("q"))
 }
 
-// The lost node leads the control shard and the queues, and has clients of its own.
-func TestClientsOfOtherNodesOutlastALostLeader(t *testing.T) {
-	t.Parallel()
-	const total = 400
-	r := newRig(t, 3, map[string]string{"shards": "1"})
-	var lost int
+func findLeader(t *testing.T, r *rig) (node int) {
 	testcluster.Until(t, func() error {
-		for lost = range r.servers {
-			if r.servers[lost].Broker().Leader().Here {
+		for node = range r.servers {
+			if r.servers[node].Broker().Leader().Here {
 				return nil
 			}
 		}
 		return fmt.Errorf("none of %d nodes leads", len(r.servers))
 	})
+	return node
+}
+
+// Celery's worker ends if the declaration of its exclusive queue is refused after it has connected again.
+func TestAClientOfALostNodeGetsItsExclusiveUsesBack(t *testing.T) {
+	t.Parallel()
+	for name, afterLeader := range map[string]int{"the leader": 0, "a follower": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 3, map[string]string{"shards": "1"})
+			lost := (findLeader(t, r) + afterLeader) % 3
+			before, owner, consumer := r.dial(lost), r.dial((lost+1)%3), r.dial((lost+2)%3)
+			declare, consume := &wire.QueueDeclare{Queue: "mine", Exclusive: true}, &wire.BasicConsume{Queue: "q", Exclusive: true}
+			call[*wire.QueueDeclareOK](before, declare)
+			consumer.declare("q")
+			before.declare("q")
+			call[*wire.BasicConsumeOK](before, consume)
+			r.nodes.Isolate(r.nodes[lost])
+			defer r.nodes.Heal(r.nodes[lost])
+			consumer.send(consume)
+			call[*wire.QueueDeclareOK](owner, declare)
+			await[*wire.BasicConsumeOK](consumer)
+			owner.refused(wire.AccessRefused, consume)
+			consumer.refused(wire.ResourceLocked, declare)
+		})
+	}
+}
+
+// The lost node leads the control shard and the queues, and has clients of its own.
+func TestClientsOfOtherNodesOutlastALostLeader(t *testing.T) {
+	t.Parallel()
+	const total = 400
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	lost := findLeader(t, r)
 	doomed, publisher, consumer := r.dial(lost), r.dial((lost+1)%3), r.dial((lost+2)%3)
 	call[*wire.QueueDeclareOK](doomed, &wire.QueueDeclare{Queue: "doomed", Exclusive: true})
 	call[*wire.QueueDeclareOK](consumer, &wire.QueueDeclare{Queue: "q", Exclusive: true, AutoDelete: true})

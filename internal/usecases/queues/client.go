@@ -84,7 +84,18 @@ func (c *Client) Queue(name string) (*Queue, error) {
 const maxDeclareAttempts = 3
 
 // DeclareQueue creates a queue unless one has its name, and returns the queue of that name. The caller compares the definitions.
-func (c *Client) DeclareQueue(ctx context.Context, d Definition) (*Queue, error) {
+func (c *Client) DeclareQueue(ctx context.Context, d Definition) (q *Queue, err error) {
+	c.outwaitLostHolder(ctx, func() *useKey {
+		q, err = c.declareOnce(ctx, d)
+		if q == nil || !refusal.Is(err, refusal.IllegalOperation) {
+			return nil
+		}
+		return &useKey{Topic: q.Topic, Connection: q.Owner}
+	})
+	return q, err
+}
+
+func (c *Client) declareOnce(ctx context.Context, d Definition) (*Queue, error) {
 	q, err := c.Queue(d.Name)
 	isAbandoned := q != nil && err != nil // the leader knows whether its owner is still there
 	if err == nil || !isAbandoned && !refusal.Is(err, refusal.NotFound) {

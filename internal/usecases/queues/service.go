@@ -53,6 +53,7 @@ func New(o Options) *Service {
 	s.handleQueues()
 	s.handleExchanges()
 	s.handleUsage()
+	s.handleHolders()
 	s.handleTurns()
 	s.handleSizes()
 	s.handleTrims()

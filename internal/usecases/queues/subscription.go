@@ -34,7 +34,15 @@ func (c *Client) Subscribe(ctx context.Context, q *Queue, consumer Consumer) (*S
 	if consumer.Sole && q.Settings.SingleActive {
 		return nil, nil, inUse
 	}
-	serial, err := c.s.acquire(ctx, q.consumerKey(), consumer)
+	var serial uint64
+	var err error
+	c.outwaitLostHolder(ctx, func() *useKey {
+		serial, err = c.s.acquire(ctx, q.consumerKey(), consumer)
+		if !refusal.Is(err, refusal.NoPermission) {
+			return nil
+		}
+		return new(q.consumerKey())
+	})
 	if refusal.Is(err, refusal.NoPermission) {
 		return nil, nil, inUse
 	} else if err != nil {
