@@ -1,10 +1,12 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -166,6 +168,45 @@ groups:
 	}
 }
 
+func TestDefinitionsFromTheFileOfRabbitMQ(t *testing.T) {
+	const file = " ../../internal/protocols/amqp/rabbitfile/testdata/definitions.json"
+	l, other := startLive(t), startLive(t)
+	root := l.asAdministrator()
+	l.ok("environment set controlled --yes" + root)
+	planned := l.says(exitDone, "dry run, nothing was changed: 17 to create, 0 to update, 16 skipped", "definitions import --dry-run"+file+root)
+	require.Regexp(t, `skip +queue +history +MetaQ has no queues of the type stream`, planned)
+	require.Equal(t, planned, l.says(exitDone, "17 created, 0 updated, 16 skipped", "definitions import"+file+root))
+	l.says(exitDone, "nothing differs, 16 skipped", "definitions import"+file+root)
+
+	exported := l.ok("definitions export" + root)
+	otherRoot := other.asAdministrator()
+	other.imports(exported, otherRoot)
+	require.Equal(t, exported, other.ok("definitions export"+otherRoot))
+	require.Empty(t, other.imports(l.ok("definitions export -o json"+root), otherRoot))
+
+	oneHost := " " + l.saved(`{"queues": [{"name": "q", "durable": true}]}`)
+	l.says(exitFailed, "does not name its virtual host", "definitions import"+oneHost+root)
+	require.Contains(t, l.ok("definitions import --vhost a&b"+oneHost+root), "q in vhost a&b")
+	l.says(exitUsage, "line 2: RabbitMQ's definitions are JSON", "definitions import "+l.saved("{\"rabbit_version\": \"4.2.5\",\n")+root)
+	l.says(exitUsage, "--vhost is for RabbitMQ's files", "definitions import --vhost a "+l.saved(exported)+root)
+}
+
+func TestArgumentsKeepTheirTypesInAFile(t *testing.T) {
+	l := startLive(t)
+	const queues = `queues:
+  - name: q
+    arguments:
+      list: [1, "1", 1.5, true, null]
+      table:
+        a: !!str " "
+      x-dead-letter-exchange: ""
+      x-dead-letter-routing-key: "7"
+      x-max-length: 9223372036854775807
+`
+	l.imports(queues, "")
+	require.Contains(t, l.ok("definitions export"), queues)
+}
+
 func TestAnEmptyDecisionDoesNotAllow(t *testing.T) {
 	err := startLive(t).request(`POST /users/shop/rules {"rules": [{"resource": "*", "actions": ["All"], "decision": ""}]}`, nil)
 	require.ErrorContains(t, err, "rules[0].decision")
@@ -195,6 +236,9 @@ groups: [{name: G, retry_max: 3, retry_queues: 1, timeout_minutes: 9, attributes
 	f.Add([]byte(`access: [{service: shop, owner: ada, rules: [{resource: "Topic:T*", actions: [Pub, Sub], sources: [192.0.2.0/24]}]}]
 applications: [{kind: topic, name: T, owner: ada, purpose: Orders, rate: 10, message_bytes: 512}]
 alarm_rules: [{kind: lag, subject: G*, threshold: 50, for_seconds: 1, severity: critical}]`))
+	f.Add([]byte(`queues: [{name: a.b, vhost: eu, arguments: {x-max-priority: 2, note: [1.5, {a: ~}]}, policy: {max-length: 3}}]
+exchanges: [{name: eu%%e, type: topic, alternate: x, declaration: {declared: true}}]
+bindings: [{name: b, from: "exchange:eu%%e", to: eu%%a.b, pattern: a*, declared: true}]`))
 	fuzzinput.Series{Inputs: 1024, Start: startImports}.Fuzz(f)
 }
 
@@ -222,7 +266,9 @@ func startImports(t testing.TB) (play func([]byte), check func()) {
 			require.Equal(t, before, exported, err.Error())
 			return
 		}
-		require.JSONEq(t, "[]", ok("import - -o json", string(text)))
+		var again []definitions.Change
+		require.NoError(t, json.Unmarshal([]byte(ok("import - -o json", string(text))), &again))
+		require.Empty(t, slices.DeleteFunc(again, func(c definitions.Change) bool { return c.Action == definitions.Skip }))
 		if exported != before {
 			require.JSONEq(t, "[]", ok("import - -o json", exported))
 		}

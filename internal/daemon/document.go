@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// ReadDocument reads the text of a YAML or JSON file into a struct of strings, numbers, booleans, pointers, slices, maps and structs. Keys are the fields'
+// ReadDocument reads the text of a YAML or JSON file into a struct of strings, numbers, booleans, pointers, slices, maps, structs and raw JSON. Keys are the fields'
 // JSON names, in any case and with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
 func ReadDocument(text string, into any) error {
 	content, err := decodeText([]byte(text))
@@ -86,6 +86,8 @@ func wrongNode(n *yaml.Node, name, what string) error {
 
 func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 	switch n = anchored(n); {
+	case v.Type() == reflect.TypeFor[json.RawMessage]():
+		return decodeAny(n, name, v)
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return decodeNode(n, name, v.Elem())
@@ -110,6 +112,32 @@ func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 		return wrongNode(n, name, problem)
 	}
 	return nil
+}
+
+// decodeAny sets a [json.RawMessage] to a value of the type that YAML gives it.
+func decodeAny(n *yaml.Node, name string, v reflect.Value) error {
+	var value any = new(string)
+	switch n.ShortTag() {
+	case "!!null":
+		v.SetBytes([]byte("null"))
+		return nil
+	case "!!map":
+		value = new(map[string]json.RawMessage)
+	case "!!seq":
+		value = new([]json.RawMessage)
+	case "!!bool":
+		value = new(bool)
+	case "!!int":
+		value = new(int64)
+	case "!!float":
+		value = new(float64)
+	}
+	if err := decodeNode(n, name, reflect.ValueOf(value).Elem()); err != nil {
+		return err
+	}
+	text, err := json.Marshal(value)
+	v.SetBytes(text)
+	return err
 }
 
 func hasPlaceholder(text string) bool {

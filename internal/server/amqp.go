@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/amqp"
+	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/stomp"
 	"github.com/metaqio/metaq/internal/usecases/queues"
@@ -15,7 +16,7 @@ import (
 // openQueues creates the service of queues, which runs whether or not this node has a port for them. It needs n.routing.
 func (n *Server) openQueues(g *gateway.Gateway, replica *graph.Replica) {
 	n.queues = queues.New(queues.Options{
-		Router: n.router, Gateway: g, Manage: n.manage, Routing: n.routing, Graph: replica, Log: daemon.Throttle(n.log, refusedEvery),
+		Router: n.router, Gateway: g, Manage: n.manage, Routing: n.routing, Graph: replica, Notation: mapping.Notation{}, Log: daemon.Throttle(n.log, refusedEvery),
 		AckTimeout: func() time.Duration { return n.settings().ConsumerTimeout },
 	})
 }

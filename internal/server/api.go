@@ -61,7 +61,7 @@ func (n *Server) openAPI() {
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
 		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred,
-		Imports: n.importService, Topology: n.topology, Routing: n.routing,
+		Imports: n.importService, Topology: n.topology, Routing: n.routing, Queues: n.queues,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.authenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,

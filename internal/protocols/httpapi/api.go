@@ -26,6 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/internal/usecases/topology"
@@ -49,6 +50,7 @@ type Options struct {
 	Browse      *browse.Service
 	DeadLetters *deadletters.Service
 	Routing     *routing.Service
+	Queues      *queues.Service
 	Access      *access.Service   // may be nil
 	Approval    *approval.Service // may be nil
 	Alarms      *alarm.Service    // may be nil

@@ -2,14 +2,17 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
+	"github.com/metaqio/metaq/internal/protocols/amqp/rabbitfile"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
 // ImportedShard names the shard of an import.
@@ -26,13 +29,22 @@ type importAnd[T any] struct {
 func bulk(op *huma.Operation) { op.Metadata = map[string]any{bulkBody: true} }
 
 func (a *API) definitionRoutes(r routes) {
-	m := a.opts.Manage
-	route(r, "GET /definitions", "get-definitions", "Describe all topics and groups", func(_ context.Context, c *broker.Caller, _ *none) (definitions.Set, error) {
-		return m.Definitions(c)
-	})
-	route(r, "POST /definitions", "set-definitions", "Create or change topics and groups by their definitions",
-		func(ctx context.Context, c *broker.Caller, in *struct{ Body definitions.Request }) (manage.Page[definitions.Change], error) {
-			return listed(m.Define(ctx, c, in.Body))
+	m := a.opts.Queues
+	route(r, "GET /definitions", "get-definitions", "Describe topics, groups, queues, exchanges and bindings",
+		func(_ context.Context, c *broker.Caller, _ *none) (queues.Definitions, error) {
+			return m.Definitions(c)
+		})
+	route(r, "POST /definitions", "set-definitions", "Create or change what some definitions name",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body queues.DefineRequest }) (manage.Page[definitions.Change], error) {
+			return listed(m.Define(ctx, c, &in.Body))
+		}, bulk)
+	route(r, "POST /definitions/rabbitmq", "import-rabbitmq-definitions", "Apply RabbitMQ's definitions.json, and list what is skipped",
+		func(ctx context.Context, c *broker.Caller, in *struct {
+			Host   string `query:"vhost" maxLength:"255" doc:"For the file of one virtual host. Default: the one that it names."`
+			DryRun bool   `query:"dry_run" doc:"Change nothing, and list all refusals."`
+			Body   json.RawMessage
+		}) (manage.Page[definitions.Change], error) {
+			return listed(rabbitfile.Import(ctx, m, c, in.Body, in.Host, in.DryRun))
 		}, bulk)
 }
 

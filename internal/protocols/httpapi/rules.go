@@ -204,6 +204,7 @@ var routeRules = map[string]routeRule{
 	// Definitions and imports.
 	"GET /definitions":              {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /definitions":             {action: admission.Configure, resource: admission.Cluster},
+	"POST /definitions/rabbitmq":    {action: admission.Configure, resource: admission.Cluster},
 	"GET /imports":                  {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /imports":                 {action: admission.Configure, resource: admission.Cluster},
 	"PATCH /imports/{shard}":        {action: admission.Configure, resource: admission.Cluster},

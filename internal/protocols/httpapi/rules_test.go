@@ -16,12 +16,14 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -103,6 +105,8 @@ func (r *rig) withAllRoutes() *rig {
 		Router: o.Router, Manage: o.Manage, Browse: o.Browse, Messaging: o.Messaging, Graph: replica, Forwarder: forwarder.New(o.Router, replica, forwarder.Options{Log: log}),
 		Samples: new(sample.Feed), Users: o.Access.Lookup, Owner: func(string) string { return "" }, Spread: func(context.Context) {}, Log: log,
 	})
+	unused := gateway.New(gateway.Options{Router: leader.New(leader.Options{Control: r.b})})
+	o.Queues = queues.New(queues.Options{Router: o.Router, Gateway: unused, Manage: o.Manage, Routing: o.Routing, Graph: replica, Log: log})
 	return r
 }
 

@@ -20,15 +20,16 @@ const (
 	Create = "create"
 	Update = "update"
 	Refuse = "refuse"
+	Skip   = "skip" // an entry of another broker's file has no counterpart
 )
 
-// Change describes how a topic or group differs from its definition.
+// Change describes how something differs from its definition.
 type Change struct {
-	Action  string   `json:"action" enum:"create,update,refuse"`
+	Action  string   `json:"action" enum:"create,update,refuse,skip"`
 	Kind    string   `json:"kind"`
 	Name    string   `json:"name"`
 	Shard   string   `json:"shard,omitempty"`
-	Details []string `json:"details,omitempty" doc:"The fields that differ, or why it is refused."`
+	Details []string `json:"details,omitempty" doc:"The fields that differ, or why it is refused or skipped."`
 }
 
 // Differences names the fields in which the JSON of two values differs, as "field: before → after".

@@ -74,22 +74,34 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 		return nil, err
 	}
 	r.Set = r.Stored()
-	// Without an address the caller needs no application. A controlled environment still refuses the use of what is not approved.
-	by := &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: cmp.Or(c.User, c.Addr.String()), Role: c.Role}}
-	d := definer{Service: m, admin: m.catalog.Admin(by), request: &r, topics: map[string][]entry.Topic{}, named: map[string]bool{}}
+	d := definer{Service: m, admin: m.catalog.Admin(Definer(c)), request: &r, topics: map[string][]entry.Topic{}, named: map[string]bool{}}
 	d.planTopics()
 	d.planGroups()
-	refused := slices.IndexFunc(d.changes, func(c definitions.Change) bool { return c.Action == definitions.Refuse })
-	switch {
-	case r.DryRun || len(d.changes) == 0:
+	if r.DryRun || len(d.changes) == 0 {
 		return d.changes, nil
-	case refused >= 0:
-		c := d.changes[refused]
-		return nil, invalid("nothing was changed, because %s %.255s is refused: %s", c.Kind, c.Name, c.Details[0])
+	}
+	if err := RefusalOf(d.changes); err != nil {
+		return nil, err
 	}
 	err := d.store(ctx)
 	m.Settle(ctx)
 	return d.changes, WithDefaultReason(err, refusal.InvalidParameter)
+}
+
+// Definer returns the caller as whom definitions create topics and groups. Without an address it needs no application. A controlled
+// environment still refuses the use of what is not approved.
+func Definer(c *broker.Caller) *broker.Caller {
+	return &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: cmp.Or(c.User, c.Addr.String()), Role: c.Role}}
+}
+
+// RefusalOf returns the first refusal among some changes, or nil.
+func RefusalOf(changes []definitions.Change) error {
+	for _, c := range changes {
+		if c.Action == definitions.Refuse {
+			return invalid("nothing was changed, because %s %.255s is refused: %s", c.Kind, c.Name, c.Details[0])
+		}
+	}
+	return nil
 }
 
 // definer plans and stores the changes of one request.

@@ -78,7 +78,8 @@ func (c *Client) receive(ctx context.Context, q *Queue, limit int, wait time.Dur
 	r := popRequest(q, limit)
 	r.Renew, r.Wait = true, wait
 	got, err := c.session().Receive(ctx, "", r)
-	if !c.s.exists(q) { // the messages may be those of a later queue
+	current := c.s.queue(q.Topic)             // its policy may have changed
+	if current == nil || current.ID != q.ID { // the messages may be those of a later queue
 		_ = c.session().Release(ctx, got.Receipts()...) // else they come again when their leases end
 		return nil, false, noQueue(q.Host, q.Name)
 	}
@@ -90,7 +91,7 @@ func (c *Client) receive(ctx context.Context, q *Queue, limit int, wait time.Dur
 	}
 	var leaving []discarded
 	now := c.s.now()
-	list = slices.DeleteFunc(deliveriesOf(q, &got), func(d *Delivery) bool {
+	list = slices.DeleteFunc(deliveriesOf(current, &got), func(d *Delivery) bool {
 		at := now
 		if began > 0 && d.Attempts == 0 { // a message that has arrived for a waiting consumer has not waited itself
 			at = began - 1

@@ -85,7 +85,7 @@ func (s *Service) admitDeadLetters(c *broker.Caller, q *Queue) error {
 	if err := s.opts.Manage.Admit(c, admission.Consume, admission.Topic.Named(q.Topic)); err != nil || to.Exchange == "" {
 		return err
 	}
-	return s.opts.Manage.Admit(c, admission.Send, admission.Exchange.Named(storedExchange(q.Host, to.Exchange)))
+	return s.opts.Manage.Admit(c, admission.Send, admission.Exchange.Named(StoredExchange(q.Host, to.Exchange)))
 }
 
 // discarded is a leased message that leaves its queue.

@@ -55,19 +55,25 @@ func (s *Service) handleQueues() {
 
 // declare creates a queue unless one has its name. REQUIRES: changing.
 func (s *Service) declare(ctx context.Context, c *broker.Caller, r *declareRequest) (stored bool, _ error) {
-	q := Queue{Definition: r.Definition, Host: r.Host, Topic: TopicOf(r.Host, r.Definition.Name), State: creating, Creator: s.opts.Routing.CreatorOf(c)}
+	q := Queue{Definition: r.Definition, Host: r.Host, Topic: TopicOf(r.Host, r.Definition.Name), Creator: s.opts.Routing.CreatorOf(c)}
 	if stored, err := s.review(ctx, q.Topic); err != nil || s.queue(q.Topic) != nil {
 		return stored, err
 	}
 	if q.Exclusive {
 		q.Owner = r.Connection
 	}
-	q.ID = int64(s.control.Shard().Applied())
-	t, exists := s.control.CatalogTopic(q.Topic)
-	q.Adopted, q.TopicID = exists, t.ID
-	if err := cmp.Or(s.checkNew(c, &q), s.admitDeadLetters(c, &q)); err != nil {
+	_, q.Adopted = s.control.CatalogTopic(q.Topic)
+	_, hasGroup := s.control.Group(q.Topic)
+	if err := cmp.Or(s.checkNew(c, &q, q.Adopted, hasGroup), s.admitDeadLetters(c, &q)); err != nil {
 		return false, err
 	}
+	return s.storeNew(ctx, c, q)
+}
+
+// storeNew creates a queue that has been checked. REQUIRES: changing.
+func (s *Service) storeNew(ctx context.Context, c *broker.Caller, q Queue) (stored bool, _ error) {
+	t, _ := s.control.CatalogTopic(q.Topic)
+	q.State, q.ID, q.TopicID = creating, int64(s.control.Shard().Applied()), t.ID
 	if err := s.control.RequireFormat(ctx, entry.FormatRouting); err != nil {
 		return false, err
 	}
@@ -78,8 +84,7 @@ func (s *Service) declare(ctx context.Context, c *broker.Caller, r *declareReque
 	return true, s.finishCreation(ctx, c, q)
 }
 
-func (s *Service) checkNew(c *broker.Caller, q *Queue) error {
-	_, hasGroup := s.control.Group(q.Topic)
+func (s *Service) checkNew(c *broker.Caller, q *Queue, hasTopic, hasGroup bool) error {
 	switch shown := names.ShownTopic(q.Topic); {
 	case len(q.Arguments) > MaxArgumentBytes:
 		return refusal.New(refusal.InvalidParameter, "the arguments of queue '%s' have %d bytes, the limit is %d", q.Name, len(q.Arguments), MaxArgumentBytes)
@@ -92,7 +97,7 @@ func (s *Service) checkNew(c *broker.Caller, q *Queue) error {
 			return err
 		}
 		return s.admitGroup(c, q)
-	case hasGroup:
+	case hasGroup && !hasTopic:
 		return refusal.New(refusal.Conflict, "a queue needs the group of its name, and group %s exists already without such a topic", shown)
 	}
 	return s.opts.Routing.AdmitDeclaration(c, admission.Topic.Named(q.Topic))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -16,6 +18,27 @@ import (
 // predefined has the exchanges that each virtual host has besides the default one. They are stored with their first binding.
 var predefined = map[string]graph.Type{
 	"amq.direct": graph.Direct, "amq.fanout": graph.Fanout, "amq.topic": graph.Topic, "amq.headers": graph.Headers, "amq.match": graph.Headers,
+}
+
+// PredefinedNames lists the exchanges that Predefined knows.
+func PredefinedNames() []string { return slices.Sorted(maps.Keys(predefined)) }
+
+// Predefined returns a predefined exchange of a virtual host, or nil.
+func Predefined(host, name string) *graph.Exchange {
+	kind, ok := predefined[name]
+	if !ok {
+		return nil
+	}
+	return new(Stored(host, graph.Exchange{Name: name, Type: kind}))
+}
+
+// Stored returns a client's exchange as the graph has it.
+func Stored(host string, e graph.Exchange) graph.Exchange {
+	e.Name, e.Declaration.Declared = StoredExchange(host, e.Name), true
+	if e.Alternate != "" {
+		e.Alternate = StoredExchange(host, e.Alternate)
+	}
+	return e
 }
 
 type removeExchangeRequest struct {
@@ -41,18 +64,17 @@ func (s *Service) handleExchanges() {
 }
 
 // StoredExchange returns the name that an exchange of the client's virtual host has in the graph.
-func (c *Client) StoredExchange(name string) string { return storedExchange(c.host, name) }
+func (c *Client) StoredExchange(name string) string { return StoredExchange(c.host, name) }
 
 // Exchange finds an exchange other than the default one.
 func (c *Client) Exchange(name string) (*graph.Exchange, error) { return c.s.exchange(c.host, name) }
 
 func (s *Service) exchange(host, name string) (*graph.Exchange, error) {
-	stored := storedExchange(host, name)
-	if e := s.opts.Graph.Graph().Exchange(stored); e != nil {
+	if e := s.opts.Graph.Graph().Exchange(StoredExchange(host, name)); e != nil {
 		return e, nil
 	}
-	if kind, ok := predefined[name]; ok {
-		return &graph.Exchange{Name: stored, Type: kind, Declaration: graph.Declaration{Declared: true}}, nil
+	if e := Predefined(host, name); e != nil {
+		return e, nil
 	}
 	return nil, refusal.New(refusal.NotFound, "no exchange '%s' in vhost '%s'", name, host)
 }
@@ -64,11 +86,7 @@ func (c *Client) DeclareExchange(ctx context.Context, e graph.Exchange) (*graph.
 	if existing, err := c.Exchange(name); err == nil {
 		return existing, nil
 	}
-	e.Name, e.Declaration.Declared = c.StoredExchange(name), true
-	if e.Alternate != "" {
-		e.Alternate = c.StoredExchange(e.Alternate)
-	}
-	if err := callChange(ctx, c.s, c.caller.Identity, declareExchangeOp, e); err != nil {
+	if err := callChange(ctx, c.s, c.caller.Identity, declareExchangeOp, Stored(c.host, e)); err != nil {
 		return nil, err
 	}
 	return c.Exchange(name)
@@ -100,13 +118,9 @@ func (b *Binding) name(host string) string {
 	return fmt.Sprintf("declared-%x", sum[:12])
 }
 
-// Bind makes a binding unless it exists. When it returns, the nodes that are in sync route by it.
-func (c *Client) Bind(ctx context.Context, b *Binding) error {
-	source, err := c.Exchange(b.Source)
-	if err != nil {
-		return err
-	}
-	d := graph.Definition{Name: b.name(c.host), From: graph.ExchangeNode(source.Name), To: graph.Node(TopicOf(c.host, b.Destination))}
+// Definition returns the binding as the graph has it.
+func (b *Binding) Definition(host string, source *graph.Exchange) graph.Definition {
+	d := graph.Definition{Name: b.name(host), From: graph.ExchangeNode(source.Name), To: graph.Node(TopicOf(host, b.Destination))}
 	switch source.Type {
 	case graph.Direct:
 		d.Key = b.RoutingKey
@@ -118,9 +132,21 @@ func (c *Client) Bind(ctx context.Context, b *Binding) error {
 		d.Selector = b.Selector
 	case graph.Fanout:
 	}
+	if b.ToExchange {
+		d.To = graph.ExchangeNode(StoredExchange(host, b.Destination))
+	}
+	return d
+}
+
+// Bind makes a binding unless it exists. When it returns, the nodes that are in sync route by it.
+func (c *Client) Bind(ctx context.Context, b *Binding) error {
+	source, err := c.Exchange(b.Source)
+	if err != nil {
+		return err
+	}
 	ends := []string{b.Source}
 	if b.ToExchange {
-		d.To, ends = graph.ExchangeNode(c.StoredExchange(b.Destination)), append(ends, b.Destination)
+		ends = append(ends, b.Destination)
 	} else if _, err := c.Queue(b.Destination); err != nil {
 		return err
 	}
@@ -129,7 +155,7 @@ func (c *Client) Bind(ctx context.Context, b *Binding) error {
 			return err
 		}
 	}
-	return callChange(ctx, c.s, c.caller.Identity, bindOp, d)
+	return callChange(ctx, c.s, c.caller.Identity, bindOp, b.Definition(c.host, source))
 }
 
 // storePredefined stores a predefined exchange, and fails for a missing one of another kind.

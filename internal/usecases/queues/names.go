@@ -13,6 +13,9 @@ import (
 // DefaultHost is the virtual host whose names have no prefix.
 const DefaultHost = "/"
 
+// ReservedPrefix begins the names that the server gives to queues and exchanges.
+const ReservedPrefix = "amq."
+
 // An escape is % and two hexadecimal digits, so these cannot be part of an escaped name. Part of the on-disk format.
 const (
 	hostSeparator = "%%"
@@ -23,8 +26,8 @@ const (
 // TopicOf returns the stored name of a queue's topic and group.
 func TopicOf(host, queue string) string { return storedName(host, queue, message.MaxGroup) }
 
-// storedExchange returns the name of an exchange in the graph, which keeps dots.
-func storedExchange(host, exchange string) string {
+// StoredExchange returns the name of an exchange in the graph, which keeps dots.
+func StoredExchange(host, exchange string) string {
 	return strings.ReplaceAll(storedName(host, exchange, routing.MaxExchangeNameBytes), "|", ".")
 }
 

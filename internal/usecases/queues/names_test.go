@@ -30,8 +30,8 @@ func FuzzDifferentNamesStayDifferentAndValid(f *testing.F) {
 		}
 		require.NoError(t, message.ValidGroup(TopicOf(host, name)))
 		require.NotEqual(t, TopicOf(host, name), TopicOf(otherHost, other))
-		stored := storedExchange(host, name)
+		stored := StoredExchange(host, name)
 		require.NoError(t, routing.CheckExchange(&graph.Exchange{Name: stored, Type: graph.Direct, Declaration: graph.Declaration{Declared: true}}))
-		require.NotEqual(t, stored, storedExchange(otherHost, other))
+		require.NotEqual(t, stored, StoredExchange(otherHost, other))
 	})
 }

@@ -63,6 +63,7 @@ const (
 // Queue is the stored row of a queue. Callers must not change it.
 type Queue struct {
 	Definition
+	Provisions
 	Host    string        `json:"host"`
 	Topic   string        `json:"topic"`
 	TopicID uint64        `json:"topic_id,string,omitempty"`

@@ -75,7 +75,7 @@ func (r *router) refresh() {
 func (r *router) exchange(name string) (*graph.Exchange, error) {
 	stored, ok := r.storedExchanges[name]
 	if !ok {
-		stored = storedExchange(r.host, name)
+		stored = StoredExchange(r.host, name)
 		if err := r.s.opts.Manage.Admit(r.caller, admission.Send, admission.Exchange.Named(stored)); err != nil {
 			return nil, err
 		}

@@ -21,12 +21,13 @@ import (
 
 // Options supply the dependencies of a [Service].
 type Options struct {
-	Router  *leader.Router
-	Gateway *gateway.Gateway
-	Manage  *manage.Service
-	Routing *routing.Service
-	Graph   *graph.Replica
-	Log     *slog.Logger
+	Router   *leader.Router
+	Gateway  *gateway.Gateway
+	Manage   *manage.Service
+	Routing  *routing.Service
+	Graph    *graph.Replica
+	Notation Notation
+	Log      *slog.Logger
 	// AckTimeout returns how long a consumer may keep a message unsettled, unless its queue says so.
 	AckTimeout func() time.Duration
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"reflect"
 	"slices"
 	"time"
 
@@ -123,14 +124,14 @@ type watchers struct {
 }
 
 type watcher struct {
-	id   int64
-	stop context.CancelFunc
+	queue *Queue
+	stop  context.CancelFunc
 }
 
 // update follows the change of a topic's queue, which may be nil.
 func (ws *watchers) update(ctx context.Context, topic string, q *Queue) {
 	if w, ok := ws.running[topic]; ok {
-		if q != nil && q.ID == w.id {
+		if q != nil && q.ID == w.queue.ID && reflect.DeepEqual(q.Settings, w.queue.Settings) {
 			return
 		}
 		w.stop()
@@ -138,7 +139,7 @@ func (ws *watchers) update(ctx context.Context, topic string, q *Queue) {
 	}
 	if q != nil && q.Settings.needsWatching() {
 		ctx, stop := context.WithCancel(ctx)
-		ws.running[topic] = watcher{q.ID, stop}
+		ws.running[topic] = watcher{q, stop}
 		ws.tasks.Go(ws.s.opts.Log, func() { ws.s.watch(ctx, q) })
 	}
 }

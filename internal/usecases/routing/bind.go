@@ -192,11 +192,8 @@ func (s *Service) activate(row *graph.Row) error {
 		return err
 	}
 	to, _, err := s.resolve(row.To)
-	if err == nil && (!row.Declared || kind == graph.Selector) { // clients may declare patterns and headers that match nothing
-		err = row.Check(kind)
-	}
 	if err == nil {
-		err = cmp.Or(s.checkTopics(row, &from, &to), CheckCycle(s.graph(), row.From, row.To), s.checkLimits(row, kind))
+		err = cmp.Or(checkFilter(row, kind), s.checkTopics(row, &from, &to), CheckCycle(s.graph(), row.From, row.To), s.checkLimits(row, kind))
 	}
 	row.ID, row.Created = int64(s.control.Shard().Applied()), s.control.Records.Now().UnixMilli()
 	row.FromID, row.ToID, row.Queues = from.ID, to.ID, map[string]int32{}
@@ -206,6 +203,16 @@ func (s *Service) activate(row *graph.Row) error {
 		}
 	}
 	return err
+}
+
+func checkFilter(row *graph.Row, source graph.Type) error {
+	if !row.Declared {
+		return row.Check(source)
+	}
+	if err := checkDeclared(&row.Definition); err != nil || source != graph.Selector { // clients may declare patterns and headers that match nothing
+		return err
+	}
+	return row.Check(source)
 }
 
 // resolve returns a node's topic, or the type of its exchange.

@@ -137,6 +137,14 @@ func (s *Service) checkAlternateEdge(c *broker.Caller, e *graph.Exchange) error 
 	return cmp.Or(s.manage.Admit(c, admission.Consume, from.Resource()), s.manage.Admit(c, admission.Send, to.Resource()), CheckCycle(s.graph(), from, to))
 }
 
+// withAlternate changes an exchange for an operator. If its clients declare no alternate, they need not begin to.
+func withAlternate(old *graph.Exchange, alternate string) graph.Exchange {
+	e := *old
+	undeclared := old.Alternate == "" || old.Declaration.AlternateByPolicy
+	e.Alternate, e.Declaration.AlternateByPolicy = alternate, old.Declaration.Declared && undeclared && alternate != ""
+	return e
+}
+
 // UpdateExchange changes the alternate of an exchange.
 func (s *Service) UpdateExchange(ctx context.Context, c *broker.Caller, name string, change ExchangeChange) (Exchange, error) {
 	if err := s.manage.Admit(c, admission.Change, admission.Exchange.Named(name)); err != nil {
@@ -148,7 +156,7 @@ func (s *Service) UpdateExchange(ctx context.Context, c *broker.Caller, name str
 		if old == nil {
 			return edit{}, noExchange(name)
 		}
-		if e = (graph.Exchange{Name: name, Type: old.Type, Alternate: change.Alternate, Delayed: old.Delayed, Declaration: old.Declaration}); e == *old {
+		if e = withAlternate(old, change.Alternate); e == *old {
 			return edit{}, nil
 		}
 		err := cmp.Or(CheckExchange(&e), s.checkAlternate(c, &e))

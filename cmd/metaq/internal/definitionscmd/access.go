@@ -121,7 +121,7 @@ func (p *plan) planAccount(a account) {
 	}
 	rules, err := normalized(a.Rules)
 	limit, badLimit := a.Limit.change()
-	if !p.accept(kind, name, cmp.Or(p.checkAccount(a, name), err, badLimit)) {
+	if !p.Accept(kind, name, cmp.Or(p.checkAccount(a, name), err, badLimit)) {
 		return
 	}
 	old, exists := p.users[name]
@@ -158,7 +158,7 @@ func (p *plan) planAccount(a account) {
 			return p.api.Do(ctx, http.MethodDelete, path+"/rules?"+query, nil, nil)
 		})
 	}
-	p.change(kind, name, exists, differences, requests...)
+	p.Change(kind, name, exists, differences, requests...)
 	if !exists {
 		p.users[name] = access.User{Name: name, Role: admission.Service}
 	}

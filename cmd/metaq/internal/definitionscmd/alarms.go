@@ -36,7 +36,7 @@ func (p *plan) planAlarmRule(given alarmRule) {
 		Severity: given.Severity, Disabled: given.Disabled,
 	}.Checked()
 	name := strings.TrimSpace(string(r.Kind) + " " + r.Subject)
-	if !p.accept("alarm-rule", name, err) {
+	if !p.Accept("alarm-rule", name, err) {
 		return
 	}
 	var differences []string
@@ -44,5 +44,5 @@ func (p *plan) planAlarmRule(given alarmRule) {
 	if at >= 0 {
 		differences = definitions.Differences(p.alarmRules[at], r)
 	}
-	p.change("alarm-rule", name, at >= 0, differences, p.post("/alarm-rules", r))
+	p.Change("alarm-rule", name, at >= 0, differences, p.post("/alarm-rules", r))
 }

@@ -68,7 +68,7 @@ func (all resources) lacks(r *approval.Request) string {
 
 // exportApplications lists what is approved, and apart from that the titles of the applications whose rights are withheld.
 func (s *state) exportApplications() (list []application, withheld []string) {
-	existing := resourcesOf(s.set)
+	existing := resourcesOf(s.defined.Set)
 	for i := range s.applications {
 		a := &s.applications[i]
 		switch r := a.InForce(); {
@@ -83,7 +83,7 @@ func (s *state) exportApplications() (list []application, withheld []string) {
 }
 
 func (p *plan) planApplications(f *file, environment *approval.Environment) {
-	existing, stored := resourcesOf(p.set, f.Set), map[string]*approval.Application{}
+	existing, stored := resourcesOf(p.defined.Set, f.Set), map[string]*approval.Application{}
 	for i, a := range p.applications {
 		stored[title(a.Kind, a.Name)] = &p.applications[i]
 	}
@@ -103,8 +103,8 @@ func (p *plan) planApplications(f *file, environment *approval.Environment) {
 		if err == nil && (!exists || len(differences) > 0) { // what is approved already stays so under newer rules
 			err = p.checkApplication(&r, existing, environment)
 		}
-		if p.accept("application", name, err) {
-			p.change("application", name, exists, differences, func(ctx context.Context) error { return p.approve(ctx, r) })
+		if p.Accept("application", name, err) {
+			p.Change("application", name, exists, differences, func(ctx context.Context) error { return p.approve(ctx, r) })
 		}
 	}
 }

@@ -26,8 +26,8 @@ func New() *cobra.Command {
 
 func newExport() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "export", Short: "Print topics, groups, bindings, access rules, applications and alarm rules as YAML",
-		Long:    "Prints what `metaq definitions import` reads. It has no messages, offsets, passwords or keys.",
+		Use: "export", Short: "Print topics, groups, queues, bindings, access rules, applications and alarm rules as YAML",
+		Long:    "Prints what `metaq definitions import` reads. It has no messages, offsets, temporary queues, passwords or keys.",
 		Example: "  metaq definitions export > metaq.yaml",
 	}
 	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
@@ -35,7 +35,7 @@ func newExport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		f := file{Set: s.set, Exchanges: s.exchanges, Bindings: s.bindings, Access: s.exportAccess(), AlarmRules: s.exportAlarmRules()}
+		f := file{Definitions: s.defined, Access: s.exportAccess(), AlarmRules: s.exportAlarmRules()}
 		var withheld []string
 		if f.Applications, withheld = s.exportApplications(); len(withheld) > 0 {
 			cli.Done(cmd, "left out, because an import would grant their withheld rights: the applications for %s", strings.Join(withheld, ", "))
@@ -57,44 +57,55 @@ func newExport() *cobra.Command {
 func newImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Create or change what a file defines, and list the differences",
-		Long: "Reads a file of `metaq definitions export`, or RocketMQ's topics.json, subscriptionGroup.json or output of `mqadmin exportMetadata`; - is standard input.\n" +
+		Long: "Reads a file of `metaq definitions export`, RabbitMQ's definitions.json, or RocketMQ's topics.json, subscriptionGroup.json or output of `mqadmin exportMetadata`; - is standard input.\n" +
 			"What the file names becomes as the file says, and all else stays. If the check refuses one entry, nothing is changed.",
-		Example: "  metaq definitions import metaq.yaml --dry-run\n  metaq definitions import store/config/topics.json",
+		Example: "  metaq definitions import metaq.yaml --dry-run\n  metaq definitions import store/config/topics.json\n  metaq definitions import definitions.json",
 	}
 	dryRun := cli.DryRunFlag(cmd)
 	renamed := cmd.Flags().StringToString("rename-shard", nil, "`OLD=NEW`: put what the file has on one shard on another")
+	host := cmd.Flags().String("vhost", "", "`NAME` of the virtual host, for RabbitMQ's export of a single one (default: the one that the file names)")
 	cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
-		f, err := readFile(ctx, c, c.Args[0])
+		f, rabbit, err := readFile(ctx, c, c.Args[0])
 		if err == nil {
 			err = f.renameShards(*renamed)
 		}
+		var p *plan
+		switch {
+		case err != nil:
+		case rabbit != nil:
+			p, err = planRabbitMQ(ctx, c, rabbit, *host)
+		case *host != "":
+			err = cli.Usagef("--vhost is for RabbitMQ's files, and %s is none", c.Args[0])
+		default:
+			p, err = makePlan(ctx, c, &f)
+		}
 		if err != nil {
 			return err
 		}
-		p, err := makePlan(ctx, c, &f)
-		if err != nil {
-			return err
-		}
-		refused := slices.IndexFunc(p.changes, func(c definitions.Change) bool { return c.Action == definitions.Refuse })
+		refused := slices.IndexFunc(p.Changes, func(c definitions.Change) bool { return c.Action == definitions.Refuse })
 		if refused < 0 && !*dryRun {
-			if err := p.carryOut(ctx); err != nil {
+			if err := p.CarryOut(ctx); err != nil {
 				return fmt.Errorf("%w; the changes before this one are made, and --dry-run lists the rest", err)
 			}
 		}
-		if err := printChanges(c, p.changes); err != nil {
+		if err := printChanges(c, p.Changes); err != nil {
 			return err
 		}
-		switch created, updated := p.count(definitions.Create), p.count(definitions.Update); {
+		skipped := ""
+		if n := p.Count(definitions.Skip); n > 0 {
+			skipped = fmt.Sprintf(", %d skipped", n)
+		}
+		switch created, updated := p.Count(definitions.Create), p.Count(definitions.Update); {
 		case refused >= 0:
-			first := p.changes[refused]
-			err := fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, shownName(first), first.Details[0])
+			first := p.Changes[refused]
+			err := fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.Count(definitions.Refuse), "definition"), first.Kind, shownName(first), first.Details[0])
 			return explainShards(ctx, c, &f, err)
-		case len(p.changes) == 0:
-			cli.Done(cmd, "nothing differs")
+		case created+updated == 0:
+			cli.Done(cmd, "nothing differs%s", skipped)
 		case *dryRun:
-			cli.Done(cmd, "dry run, nothing was changed: %d to create, %d to update", created, updated)
+			cli.Done(cmd, "dry run, nothing was changed: %d to create, %d to update%s", created, updated, skipped)
 		default:
-			cli.Done(cmd, "%d created, %d updated", created, updated)
+			cli.Done(cmd, "%d created, %d updated%s", created, updated, skipped)
 		}
 		return nil
 	})

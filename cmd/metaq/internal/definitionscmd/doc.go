@@ -1,3 +1,3 @@
-// Package definitionscmd implements `metaq definitions`, which exports and imports topics, groups, exchanges, bindings, access rules,
+// Package definitionscmd implements `metaq definitions`, which exports and imports topics, groups, queues, exchanges, bindings, access rules,
 // approval requests and alarm rules as one file.
 package definitionscmd

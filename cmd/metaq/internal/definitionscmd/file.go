@@ -12,19 +12,18 @@ import (
 	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocols/amqp/rabbitfile"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
-	"github.com/metaqio/metaq/internal/usecases/routing/graph"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
 // file is the content of a definitions file.
 type file struct {
-	definitions.Set
-	Exchanges    []graph.Exchange `json:"exchanges,omitempty"`
-	Bindings     []binding        `json:"bindings,omitempty"`
-	Access       []account        `json:"access,omitempty"`
-	Applications []application    `json:"applications,omitempty"`
-	AlarmRules   []alarmRule      `json:"alarm_rules,omitempty"`
+	queues.Definitions
+	Access       []account     `json:"access,omitempty"`
+	Applications []application `json:"applications,omitempty"`
+	AlarmRules   []alarmRule   `json:"alarm_rules,omitempty"`
 }
 
 // maxFile is above the limit of other text files, which a topics.json reaches with 3,000 topics.
@@ -36,23 +35,33 @@ const maxValues = 1 << 21
 // metadataKey finds what only RocketMQ's files have.
 var metadataKey = regexp.MustCompile(`(?i)[{,]\s*["']?(topicConfigTable|subscriptionGroupTable)["']?\s*:`)
 
-// readFile reads a definitions file of MetaQ or RocketMQ.
-func readFile(ctx context.Context, c cli.Call, name string) (f file, err error) {
+// rabbitKey finds what only RabbitMQ's files have. In MetaQ's files it can be the name of a header or an argument.
+var rabbitKey = regexp.MustCompile(`(?i)"(rabbit(mq)?_version|vhosts|users|permissions|policies|(global_)?parameters|durable|destination_type)"\s*:`)
+
+// ownKey finds what only MetaQ's files have.
+var ownKey = regexp.MustCompile(`"(topics|groups|access|applications|alarm_rules)"\s*:\s*\[\s*\{`)
+
+// readFile reads a definitions file of MetaQ or RocketMQ into f, or one of RabbitMQ into rabbit.
+func readFile(ctx context.Context, c cli.Call, name string) (f file, rabbit *rabbitfile.File, err error) {
 	text, err := readText(c.Cmd, name)
 	switch {
 	case err != nil:
 	case metadataKey.MatchString(text):
-		return readMetadata(ctx, c, name, text)
+		f, err = readMetadata(ctx, c, name, text)
+		return f, nil, err
 	default:
-		err = daemon.ReadDocument(text, &f)
+		if err = daemon.ReadDocument(text, &f); err != nil && rabbitKey.MatchString(text) && !ownKey.MatchString(text) {
+			f = file{}
+			rabbit, err = rabbitfile.Parse([]byte(text))
+		}
 	}
 	if _, large := errors.AsType[*bounded.Error](err); large {
 		err = fmt.Errorf("%w: split the file", err)
 	}
 	if err != nil {
-		return f, cli.Usagef("%s: %w", name, err)
+		return f, nil, cli.Usagef("%s: %w", name, err)
 	}
-	return f, nil
+	return f, rabbit, nil
 }
 
 func readText(cmd *cobra.Command, name string) (string, error) {
@@ -84,5 +93,5 @@ func readMetadata(ctx context.Context, c cli.Call, name, text string) (file, err
 	if summed && len(shards) > 1 {
 		cli.Done(c.Cmd, "%s has the sum of all brokers' queues: it is divided among the %d shards, and rounded up", name, len(shards))
 	}
-	return file{Set: set}, nil
+	return file{Definitions: queues.Definitions{Set: set}}, nil
 }

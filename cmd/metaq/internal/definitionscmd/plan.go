@@ -2,33 +2,32 @@ package definitionscmd
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
+	"net/url"
+	"slices"
 
+	"github.com/metaqio/metaq/internal/protocols/amqp/rabbitfile"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/manage"
-	"github.com/metaqio/metaq/internal/usecases/routing/graph"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
 // state is the current definitions of a server.
 type state struct {
-	set          definitions.Set
+	defined      queues.Definitions
 	users        map[string]access.User
 	rules        map[string][]access.Rule // by user
 	applications []approval.Application
 	alarmRules   []alarm.Rule
-	exchanges    []graph.Exchange
-	bindings     []binding
 }
 
 func readState(ctx context.Context, api apiclient.Doer) (*state, error) {
 	s := &state{users: map[string]access.User{}, rules: map[string][]access.Rule{}}
-	if err := api.Do(ctx, http.MethodGet, "/definitions", nil, &s.set); err != nil {
+	if err := api.Do(ctx, http.MethodGet, "/definitions", nil, &s.defined); err != nil {
 		return nil, err
 	}
 	users, err := apiclient.All[access.User](ctx, api, "/users?limit=1000", 0)
@@ -48,50 +47,61 @@ func readState(ctx context.Context, api apiclient.Doer) (*state, error) {
 	if s.applications, err = apiclient.All[approval.Application](ctx, api, "/applications?limit=1000", 0); err != nil {
 		return nil, err
 	}
-	if s.alarmRules, err = apiclient.All[alarm.Rule](ctx, api, "/alarm-rules", 0); err != nil {
-		return nil, err
-	}
-	return s, s.readRouting(ctx, api)
+	s.alarmRules, err = apiclient.All[alarm.Rule](ctx, api, "/alarm-rules", 0)
+	return s, err
 }
 
 // plan is how a server differs from a file, and the requests that remove the differences.
 type plan struct {
+	definitions.Plan
 	*state
-	api     apiclient.Doer
-	named   map[[2]string]bool // the kinds and names of the entries so far
-	changes []definitions.Change
-	steps   []step
+	api apiclient.Doer
 }
 
-type step struct {
-	what string
-	do   func(context.Context) error
+// check asks the server which changes a request would make.
+func (p *plan) check(ctx context.Context, path string, body any) error {
+	var checked manage.Page[definitions.Change]
+	err := p.api.Do(ctx, http.MethodPost, path, apiclient.Query{Body: body}, &checked)
+	p.Changes = checked.Items
+	return err
+}
+
+// planRabbitMQ leaves the whole file to the server.
+func planRabbitMQ(ctx context.Context, api apiclient.Doer, f *rabbitfile.File, host string) (*plan, error) {
+	p, path := &plan{api: api}, "/definitions/rabbitmq?vhost="+url.QueryEscape(host)
+	err := p.check(ctx, path+"&dry_run=true", f)
+	if len(p.Changes) > p.Count(definitions.Skip) {
+		p.Then("RabbitMQ's definitions", p.post(path, f))
+	}
+	return p, err
 }
 
 // makePlan computes a plan without changing the server. Each step comes after the steps that it depends on.
-func makePlan(ctx context.Context, api apiclient.Doer, f *file) (*plan, error) {
+func makePlan(ctx context.Context, api apiclient.Doer, f *file) (_ *plan, err error) {
 	f.Set = f.Stored()
-	var checked manage.Page[definitions.Change]
-	if err := api.Do(ctx, http.MethodPost, "/definitions", apiclient.Query{Body: definitions.Request{Set: f.Set, DryRun: true}}, &checked); err != nil {
+	p := &plan{api: api}
+	if err := p.check(ctx, "/definitions", queues.DefineRequest{Definitions: f.Definitions, DryRun: true}); err != nil {
 		return nil, err
 	}
 	var environment approval.Environment
 	if err := api.Do(ctx, http.MethodGet, "/environment", nil, &environment); err != nil {
 		return nil, err
 	}
-	s, err := readState(ctx, api)
-	if err != nil {
+	if p.state, err = readState(ctx, api); err != nil {
 		return nil, err
 	}
-	p := &plan{state: s, api: api, named: map[[2]string]bool{}, changes: checked.Items}
-	if len(p.changes) > 0 {
-		p.steps = append(p.steps, step{"topics and groups", p.post("/definitions", definitions.Request{Set: f.Set})})
+	isBase := func(c definitions.Change) bool { return c.Kind == "topic" || c.Kind == "group" }
+	changesRouting := slices.ContainsFunc(p.Changes, func(c definitions.Change) bool { return !isBase(c) })
+	if slices.ContainsFunc(p.Changes, isBase) {
+		p.Then("topics and groups", p.post("/definitions", definitions.Request{Set: f.Set}))
 	}
 	for _, a := range f.Access {
 		p.planAccount(a)
 	}
 	p.planApplications(f, &environment)
-	p.planRouting(f)
+	if changesRouting { // after the applications, because a binding needs approved topics
+		p.Then("queues, exchanges and bindings", p.post("/definitions", queues.DefineRequest{Definitions: f.Definitions}))
+	}
 	for _, r := range f.AlarmRules {
 		p.planAlarmRule(r)
 	}
@@ -100,49 +110,4 @@ func makePlan(ctx context.Context, api apiclient.Doer, f *file) (*plan, error) {
 
 func (p *plan) post(path string, body any) func(context.Context) error {
 	return func(ctx context.Context) error { return p.api.Do(ctx, http.MethodPost, path, body, nil) }
-}
-
-// accept lists an entry as refused if it has an error or was there before, and otherwise returns true.
-func (p *plan) accept(kind, name string, err error) bool {
-	key := [2]string{kind, name}
-	if err == nil && p.named[key] {
-		err = errors.New("it is defined twice")
-	}
-	p.named[key] = true
-	if err != nil {
-		p.changes = append(p.changes, definitions.Change{Action: definitions.Refuse, Kind: kind, Name: name, Details: []string{err.Error()}})
-	}
-	return err == nil
-}
-
-// change lists an entry that is new or has differences, with the requests that store it.
-func (p *plan) change(kind, name string, exists bool, differences []string, requests ...func(context.Context) error) {
-	c := definitions.Change{Action: definitions.Update, Kind: kind, Name: name, Details: differences}
-	if !exists {
-		c.Action, c.Details = definitions.Create, nil
-	} else if len(differences) == 0 {
-		return
-	}
-	p.changes = append(p.changes, c)
-	for _, do := range requests {
-		p.steps = append(p.steps, step{kind + " " + name, do})
-	}
-}
-
-func (p *plan) count(action string) (n int) {
-	for _, c := range p.changes {
-		if c.Action == action {
-			n++
-		}
-	}
-	return n
-}
-
-func (p *plan) carryOut(ctx context.Context) error {
-	for _, s := range p.steps {
-		if err := s.do(ctx); err != nil {
-			return fmt.Errorf("%s: %w", s.what, err)
-		}
-	}
-	return nil
 }

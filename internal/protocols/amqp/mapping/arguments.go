@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -119,9 +120,9 @@ func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wi
 	return q, checkEquivalent(q, m)
 }
 
-func comparedValue(t wire.Table, name string) wire.Value {
+func comparedValue(t wire.Table, name, defaultType string) wire.Value {
 	if name == "x-queue-type" && !t.Has(name) {
-		return wire.StringValue("classic")
+		return wire.StringValue(cmp.Or(defaultType, "classic"))
 	}
 	return t.Get(name)
 }
@@ -141,7 +142,7 @@ func checkEquivalent(q *queues.Queue, m *wire.QueueDeclare) error {
 	}
 	declared, _ := wire.ParseTable(q.Arguments) // it was valid
 	for _, name := range comparedArguments {
-		if received, current := comparedValue(m.Arguments, name), comparedValue(declared, name); !wire.Equivalent(current, received) {
+		if received, current := comparedValue(m.Arguments, name, q.DefaultType), comparedValue(declared, name, q.DefaultType); !wire.Equivalent(current, received) {
 			return differs(name, received, current)
 		}
 	}
@@ -153,18 +154,13 @@ func Inequivalent(argument, kind, name, host string, received, current any) erro
 	return refuse(wire.PreconditionFailed, "inequivalent arg '%s' for %s '%s' in vhost '%s': received '%v' but current is '%v'", argument, kind, name, host, received, current)
 }
 
-// BindingOf returns a binding without its ends.
+// BindingOf returns a binding without its ends. A client's arguments name the same binding as those of a definitions file.
 func BindingOf(key string, args wire.Table) *queues.Binding {
-	var fields []wire.Field
-	for name, value := range args.All() {
-		fields = append(fields, wire.Field{Name: string(name), Value: value})
-	}
-	slices.SortStableFunc(fields, func(a, b wire.Field) int { return strings.Compare(a.Name, b.Name) })
-	return &queues.Binding{RoutingKey: key, Arguments: table(fields...).Bytes()}
+	return &queues.Binding{RoutingKey: key, Arguments: plainTable(args).Bytes()}
 }
 
-// MatchHeaders gives the binding of a headers exchange its conditions.
-func MatchHeaders(b *queues.Binding, args wire.Table) error {
+// matchHeaders gives the binding of a headers exchange its conditions.
+func matchHeaders(b *queues.Binding, args wire.Table) error {
 	a := Arguments{Table: args}
 	mode, withX := strings.CutSuffix(a.Choice("x-match", "all", "any", "all-with-x", "any-with-x"), "-with-x")
 	b.Any = mode == "any"

@@ -11,8 +11,8 @@ import (
 // selectorArgument is the argument of a binding in which RabbitMQ's JMS client sends a selector.
 const selectorArgument = "rjms_erlang_selector"
 
-// MatchSelector gives the binding of a selector exchange its condition.
-func MatchSelector(b *queues.Binding, args wire.Table) error {
+// matchSelector gives the binding of a selector exchange its condition.
+func matchSelector(b *queues.Binding, args wire.Table) error {
 	term, ok := args.Get(selectorArgument).Text()
 	if !ok {
 		return refuse(wire.PreconditionFailed, "a binding of exchange '%s' needs a string in the argument '%s'", b.Source, selectorArgument)

@@ -69,6 +69,8 @@ type Declaration struct {
 	Transient  bool   `json:"transient,omitempty" doc:"It was not declared as durable. It is kept all the same."`
 	AutoDelete bool   `json:"auto_delete,omitempty" doc:"It is deleted when a client removes its last binding."`
 	Internal   bool   `json:"internal,omitempty" doc:"AMQP clients cannot publish to it."`
+
+	AlternateByPolicy bool `json:"alternate_by_policy,omitempty" doc:"An operator has given it its alternate, which clients do not declare."`
 }
 
 // Filter selects the messages of a binding. All its conditions have to hold.
