@@ -39,8 +39,8 @@ build: ## build bin/metaq
 install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is set)
 	$(GO) install -pgo=$(PGO) -ldflags '$(LDFLAGS)' ./cmd/metaq
 
-run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
-	$(BIN) server --data ./data --kafka-port 9092
+run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only; ARGS adds flags
+	$(BIN) server --data ./data --kafka-port 9092 --amqp-port 5672 --stomp-port 61613 $(ARGS)
 
 # Histories that are played thousands of times, from a seed or with a power cut at each write. Other tests of their packages cover the same code.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews

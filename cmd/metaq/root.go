@@ -29,7 +29,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		Short: "A message broker that speaks the protocols of Apache RocketMQ and Apache Kafka",
 		Long: "metaq is a message broker for existing RocketMQ and Kafka clients: name server and broker in one program.\n\n" +
 			"Start one with `metaq server`, and point RocketMQ's clients at 127.0.0.1:9876.\n" +
-			"For Kafka's clients add `--kafka-port 9092`, and point them at 127.0.0.1:9092.",
+			"For Kafka's clients add `--kafka-port 9092`, and point them at 127.0.0.1:9092.\n" +
+			"For RabbitMQ's clients add `--amqp-port 5672`, and for STOMP `--stomp-port 61613`.",
 		Example:           "  metaq demo\n  metaq message send --topic orders --body hello\n  metaq message consume --topic orders --group billing\n  metaq help retention-time",
 		PersistentPreRunE: prepareInputs,
 		SilenceErrors:     true, // main prints them

@@ -13,6 +13,8 @@ services:
       METAQ_ADVERTISE: 127.0.0.1
       METAQ_HTTP_HOSTS: metaq
       METAQ_KAFKA_PORT: "9092"
+      METAQ_AMQP_PORT: "5672"
+      METAQ_STOMP_PORT: "61613"
     ports:
       - 127.0.0.1:9876:19876  # name server and console
       - 127.0.0.1:10909:10909 # VIP channel
@@ -20,6 +22,8 @@ services:
       - 127.0.0.1:8080:8080   # HTTP
       - 127.0.0.1:8081:8081   # gRPC
       - 127.0.0.1:9092:19092  # Kafka
+      - 127.0.0.1:5672:5672   # AMQP
+      - 127.0.0.1:61613:61613 # STOMP
     volumes:
       - data:/data
 

@@ -211,6 +211,13 @@ func TestChartValues(t *testing.T) {
 		require.Contains(t, defaults, text)
 	}
 	require.NotContains(t, defaults, "ServiceMonitor")
+	for protocol, port := range map[string]string{"kafka": "9092", "amqp": "5672", "stomp": "61613"} {
+		require.NotContains(t, defaults, protocol+"-port")
+		on := render("--set", protocol+"=true")
+		for _, text := range []string{"%s-port: %s", "{name: %s, containerPort: %s}", "{name: %s, port: %s, targetPort: %[1]s}"} {
+			require.Contains(t, on, fmt.Sprintf(text, protocol, port))
+		}
+	}
 	require.NotContains(t, render("--api-versions", "security.openshift.io/v1"), "65532")
 
 	values := []string{"--set", "existingSecret=a,tls.existingSecret=b,tls.mode=enforcing,trustedAuthorities=c,serviceMonitor.enabled=true,storage.className=d",

@@ -77,6 +77,7 @@ func TestComposeOneNode(t *testing.T) {
 	require.Eventually(t, c.healthy, patience, poll)
 	i.onHost(t, "message", "send", "--topic", "Greetings", "--body", "hello")
 	requireBothSides(t, i, containers)
+	requireQueues(t, 1)
 	require.NoError(t, c.signal(syscall.SIGTERM))
 	c.start()
 	require.Eventually(t, c.healthy, patience, poll)
@@ -154,6 +155,7 @@ func TestComposeThreeNodes(t *testing.T) {
 	nodes[0].start()
 	require.Eventually(t, func() bool { return survivesAFailure(nodes[0]) }, patience, poll)
 	requireBothSides(t, i, nodes)
+	requireQueues(t, len(nodes))
 }
 
 // survivesAFailure reports whether all three shards have all their replicas.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/testing/amqptest"
+	"github.com/metaqio/metaq/internal/testing/stomptest"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
@@ -38,6 +41,7 @@ func TestTheDemo(t *testing.T) {
 		return nil
 	}
 	server := await(`clients and commands use (\S+)\.`)[1]
+	amqp, stomp := await(`^RabbitMQ's clients use (\S+)\.$`)[1], await(`^STOMP clients use (\S+)\.$`)[1]
 	shows := func(line, text string) {
 		t.Helper()
 		require.Eventually(t, func() bool {
@@ -53,6 +57,14 @@ func TestTheDemo(t *testing.T) {
 	}
 	shows("message send --topic notes --body still-here", "broker-")
 	shows("message get --topic payments", "order-")
+	rabbit, err := amqptest.Dial(amqp, amqptest.Options{})
+	require.NoError(t, err)
+	require.NoError(t, rabbit.Close())
+	raw, err := net.Dial("tcp", stomp)
+	require.NoError(t, err)
+	_, err = stomptest.NewConn(raw).Connect()
+	require.NoError(t, err)
+	require.NoError(t, raw.Close())
 	await(`^ +1 +127\.0\.0\.1:\d+ +zone-a$`)
 	press("1") // it has served the address so far
 	await("Node 1 is killed. Look at http://" + server + "/console/nodes$")

@@ -38,6 +38,10 @@ external:
 # Whether Kafka's clients are served, on port 9092. Outside Kubernetes they need `external`, as classic clients do.
 kafka: false
 
+# Whether RabbitMQ's clients are served, on port 5672, and STOMP, on 61613. Any node serves any queue, so `service` is enough outside Kubernetes.
+amqp: false
+stomp: false
+
 # Backups on a schedule such as "0 3 * * *".
 backup:
   schedule: ""

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/tools/demo"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
@@ -51,11 +52,15 @@ func New() *cobra.Command {
 // run serves clients and the console at a listener, which passes each connection on to a node that lives.
 func run(ctx context.Context, cmd *cobra.Command, folder string, front net.Listener) error {
 	address := front.Addr().String()
-	kafka, err := listenForKafka(address)
-	if err != nil {
-		return err
+	fronts, sentences := map[string]net.Listener{daemon.ListenerNameserver: front}, ""
+	for _, p := range protocols {
+		listener, sentence, err := p.listen(address == usualAddress)
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
+		fronts[p.listener], sentences = listener, sentences+sentence+"\n"
 	}
-	defer kafka.Close()
 	nodes, err := newCluster(folder, address)
 	if err != nil {
 		return err
@@ -76,11 +81,12 @@ func run(ctx context.Context, cmd *cobra.Command, folder string, front net.Liste
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	traffic.Go(func() { shop.Run(ctx) })
-	traffic.Go(func() { nodes.Relay(ctx, front, "nameserver") })
-	traffic.Go(func() { nodes.Relay(ctx, kafka, "kafka") })
+	for name, listener := range fronts {
+		traffic.Go(func() { nodes.Relay(ctx, listener, name) })
+	}
 
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "\nThe console is at http://%s/console/, and clients and commands use %[1]s. Kafka's clients use %s.\n", address, kafka.Addr())
+	fmt.Fprintf(out, "\nThe console is at http://%s/console/, and clients and commands use %[1]s.\n%s", address, sentences)
 	fmt.Fprintf(out, "These addresses work whichever node is down.\n\nThe shop has these consumer groups:\n%s\n\n", demo.Groups)
 	fmt.Fprintf(out, "  NODE  %-16s ZONE\n", "ADDRESS")
 	for i, n := range nodes {

@@ -14,8 +14,6 @@ import (
 
 const (
 	nodeCount                 = 3
-	usualAddress              = "127.0.0.1:9876"
-	usualKafkaAddress         = "127.0.0.1:9092"
 	firstPort, lastPort, step = 10911, 31911, 1000 // of brokers; systems give the ports above to outgoing connections
 )
 
@@ -31,7 +29,7 @@ func newCluster(folder, address string) (localcluster.Cluster, error) {
 	}
 	nodes, err := localcluster.New(nodeCount, localcluster.Node{Program: []string{program}, Dir: folder, Args: []string{
 		"--set=segment-bytes=16MiB", "--set=retention-bytes=128MiB", "--set=disk-max-use=100", "--set=disk-stop-use=99", "--set=sample-interval=2s",
-		"--set=external-url=http://" + address, "--kafka-port=0",
+		"--set=external-url=http://" + address, "--kafka-port=0", "--amqp-port=0", "--stomp-port=0",
 	}})
 	for i, n := range nodes {
 		n.Address, n.Args = addresses[i], append(n.Args, "--join="+strings.Join(addresses, ","), "--zone="+zone(i))
@@ -65,12 +63,4 @@ func nodeAddresses() ([]string, error) {
 func isFree(address string) bool {
 	listener, err := net.Listen("tcp", address)
 	return err == nil && listener.Close() == nil
-}
-
-// listenForKafka takes Kafka's usual port if the demo has the usual address, and otherwise any.
-func listenForKafka(address string) (net.Listener, error) {
-	if address == usualAddress && isFree(usualKafkaAddress) {
-		return net.Listen("tcp", usualKafkaAddress)
-	}
-	return net.Listen("tcp", "127.0.0.1:0")
 }

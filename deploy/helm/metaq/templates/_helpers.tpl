@@ -54,6 +54,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if .Values.kafka -}}
 {{- $_ := set $settings "kafka-port" 9092 -}}
 {{- end -}}
+{{- if .Values.amqp -}}
+{{- $_ := set $settings "amqp-port" 5672 -}}
+{{- end -}}
+{{- if .Values.stomp -}}
+{{- $_ := set $settings "stomp-port" 61613 -}}
+{{- end -}}
 {{- range $name, $value := .Values.settings -}}
 {{- $_ := set $settings $name $value -}}
 {{- end -}}

@@ -20,6 +20,12 @@ spec:
     {{- if .Values.kafka }}
     - {name: kafka, port: 9092, targetPort: kafka}
     {{- end }}
+    {{- if .Values.amqp }}
+    - {name: amqp, port: 5672, targetPort: amqp}
+    {{- end }}
+    {{- if .Values.stomp }}
+    - {name: stomp, port: 61613, targetPort: stomp}
+    {{- end }}
 ---
 # The pods' names. Nodes find each other by its SRV records, before any of them is ready.
 apiVersion: v1

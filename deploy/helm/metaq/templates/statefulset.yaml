@@ -82,6 +82,12 @@ spec:
             {{- if .Values.kafka }}
             - {name: kafka, containerPort: 9092}
             {{- end }}
+            {{- if .Values.amqp }}
+            - {name: amqp, containerPort: 5672}
+            {{- end }}
+            {{- if .Values.stomp }}
+            - {name: stomp, containerPort: 61613}
+            {{- end }}
           # /healthz answers from the start, also during a recovery or a copy. /readyz waits until the node has caught up.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 30}
           livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
