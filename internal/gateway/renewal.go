@@ -58,7 +58,7 @@ type lease struct {
 	receipt   popping.Receipt
 	delivered time.Time
 	unlimited bool // maxRenewal does not apply: the consumers of work queues have a timeout of their own
-	missed    int // rounds in a row in which the client was absent
+	missed    int  // rounds in a row in which the client was absent
 }
 
 // leases is the set of leases that a session renews. The session's lock guards it.

@@ -14,7 +14,7 @@ var (
 	receiveWorkOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-work", Repeatable: true, Large: true}
 	requeueOp     = leader.Op[[]popping.Receipt, none]{Name: "requeue", Repeatable: true}
 	depthOp       = leader.Op[groupTopic, popping.Depth]{Name: "depth", Repeatable: true}
-	unleasedOp = leader.Op[groupTopic, []popping.Unleased]{Name: "unleased", Repeatable: true}
+	unleasedOp    = leader.Op[groupTopic, []popping.Unleased]{Name: "unleased", Repeatable: true}
 	// A repeated purge would also take the messages that have arrived meanwhile.
 	purgeOp = leader.Op[groupTopic, int64]{Name: "purge-ready"}
 )

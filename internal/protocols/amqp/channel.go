@@ -36,7 +36,7 @@ type channel struct {
 	lastTag   uint64
 	unsettled list.List // of *unsettled, by tag
 	byTag     map[uint64]*list.Element
-	timeout ackTimeout
+	timeout   ackTimeout
 }
 
 func newChannel(c *connection, number uint16) *channel {

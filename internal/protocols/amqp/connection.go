@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
@@ -44,16 +44,16 @@ type connection struct {
 	frameMax        uint32
 	channelMax      int
 	wantsCancel     bool
-	wantsBlocked bool
+	wantsBlocked    bool
 	changesPrefetch bool // Celery expects basic.qos to apply to running consumers
 
-	decoder  wire.Decoder
+	decoder wire.Decoder
 	// unfinished has the memory of the messages that are incomplete or uncommitted. As one request, those never wait for each other.
 	unfinished *memory.Reservation
-	blocked blockedChannels
-	channels map[uint16]*channel
-	frames   atomic.Uint64 // doubled count of the frames that were read; odd while the reader works on one
-	closing  atomic.Bool   // the server has sent connection.close
+	blocked    blockedChannels
+	channels   map[uint16]*channel
+	frames     atomic.Uint64 // doubled count of the frames that were read; odd while the reader works on one
+	closing    atomic.Bool   // the server has sent connection.close
 }
 
 func newConnection(s *Server, conn *frontend.Conn) *connection {

@@ -15,13 +15,13 @@ const maxUnfinishedSizes = 16
 
 // incoming is the message that a channel is reading.
 type incoming struct {
-	active  bool // basic.publish has come
-	method  wire.BasicPublish
-	header  *frontend.Frame // nil until it has come
+	active     bool // basic.publish has come
+	method     wire.BasicPublish
+	header     *frontend.Frame     // nil until it has come
 	unfinished *memory.Reservation // the connection's, which has reserved bytes for the message
-	reserved int64
-	content wire.ContentHeader
-	body    []byte
+	reserved   int64
+	content    wire.ContentHeader
+	body       []byte
 }
 
 func (in *incoming) release() {

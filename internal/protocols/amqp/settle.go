@@ -17,7 +17,7 @@ type unsettled struct {
 	*queues.Delivery
 	tag      uint64
 	consumer *consumer // nil for basic.get
-	since time.Time
+	since    time.Time
 }
 
 // settlement is the client's decision about some deliveries.

@@ -99,7 +99,7 @@ const (
 	Fenced                          // the producer has a newer epoch
 	WasReset                        // a commit is from before a reset of the offset
 	Absent                          // the text says no more than that Name does not exist, often in RocketMQ's words
-	NoSpace // nothing was stored, because the disk or a share of it is full
+	NoSpace                         // nothing was stored, because the disk or a share of it is full
 )
 
 // Is reports whether an error is a refusal for one of some reasons.
