@@ -4,7 +4,7 @@ version: "2"
 run:
   timeout: 15m
   allow-parallel-runners: true # otherwise a run in another checkout of the machine fails this one
-  build-tags: [deploy, apache, floods, xa, java, kafka, streaming, export, torture, archive, scale]
+  build-tags: [deploy, apache, floods, xa, java, kafka, rabbitmq, streaming, export, torture, archive, scale]
 
 linters:
   default: none
