@@ -53,7 +53,7 @@ func (ch *channel) qos(m *wire.BasicQos) error {
 	if m.Global {
 		ch.shared.limit = limit
 	} else {
-		ch.prefetch = limit
+		ch.prefetch, ch.shared.limit = limit, 0 // as in RabbitMQ
 	}
 	ch.conn.out.method(ch.number, &wire.BasicQosOK{})
 	for _, c := range ch.consumers {

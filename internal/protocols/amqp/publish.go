@@ -171,7 +171,7 @@ func (ch *channel) returnIfUnroutable(p *publication) {
 	defer ch.mu.Unlock()
 	if !ch.closed {
 		ch.conn.out.add(false, func(b []byte) []byte {
-			return wire.AppendContent(appendMethod(b, ch.number, returned), ch.number, p.content.Properties, p.body, ch.conn.frameMax)
+			return wire.AppendContent(appendMethod(b, ch.number, returned), ch.number, mapping.WithoutBlindCopies(p.content.Properties), p.body, ch.conn.frameMax)
 		})
 	}
 }
@@ -187,7 +187,7 @@ func (ch *channel) report(tag uint64, err error) {
 			ch.conn.out.confirm(ch.number, tag)
 		}
 	case tag != 0 && (isFull || mapping.ErrorOf(err, 0).Code.ClosesConnection()): // the client may repeat it
-		ch.send(&wire.BasicNack{DeliveryTag: tag})
+		ch.send(&wire.BasicNack{DeliveryTag: tag, Requeue: true})
 	default:
 		ch.failLater(err, wire.IDBasicPublish)
 	}

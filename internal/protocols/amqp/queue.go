@@ -45,7 +45,7 @@ func (ch *channel) dispatchQueue(m wire.Method) error {
 
 // queueName replaces an empty name by that of the queue which the channel has declared last.
 func (ch *channel) queueName(name string) (string, error) {
-	switch name = withoutLineEnds(name); {
+	switch {
 	case name != "":
 		return name, nil
 	case ch.lastQueue == "":
@@ -68,7 +68,7 @@ func (ch *channel) queueBinding(queue, exchange, key string, args wire.Table) (*
 		key = name
 	}
 	b := mapping.BindingOf(key, args)
-	b.Source, b.Destination = withoutLineEnds(exchange), name
+	b.Source, b.Destination = withoutLineEnds(exchange), withoutLineEnds(name)
 	return b, err
 }
 
@@ -96,7 +96,7 @@ func (ch *channel) findOrCreate(m *wire.QueueDeclare) (*queues.Queue, error) {
 	name := withoutLineEnds(m.Queue)
 	switch {
 	case m.Passive:
-		return ch.queue(name)
+		return ch.conn.client.Queue(name)
 	case strings.HasPrefix(name, reservedPrefix):
 		return nil, reservedName("queue", name)
 	case name == "":
@@ -109,7 +109,7 @@ func (ch *channel) deleteQueue(m *wire.QueueDelete) error {
 	ch.deleting.Lock()
 	defer ch.deleting.Unlock()
 	var dropped int64
-	q, err := ch.queue(m.Queue)
+	q, err := ch.queue(withoutLineEnds(m.Queue))
 	if err == nil {
 		dropped, err = ch.conn.client.DeleteQueue(ch.conn.work, q, m.IfUnused, m.IfEmpty)
 	}

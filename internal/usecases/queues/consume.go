@@ -133,7 +133,7 @@ func (c *Client) Get(ctx context.Context, q *Queue) (_ *Delivery, rest int64, _ 
 	for {
 		switch list, again, err := c.receive(ctx, q, 1, 0, 0); {
 		case len(list) > 0:
-			rest, _ = c.s.ready(ctx, q) // the message is worth more than the count
+			rest, _ = c.Ready(ctx, q) // the message is worth more than the count
 			return list[0], rest, nil
 		case !again:
 			return nil, 0, err

@@ -174,10 +174,11 @@ func (c *Client) storePredefined(ctx context.Context, name string) error {
 
 // Unbind removes a binding, if it exists.
 func (c *Client) Unbind(ctx context.Context, b *Binding) error {
-	if q := c.s.queue(TopicOf(c.host, b.Destination)); q != nil && !b.ToExchange {
+	name := b.name(c.host)
+	if q := c.s.queue(TopicOf(c.host, b.Destination)); q != nil && !b.ToExchange && c.s.opts.Graph.Graph().Binding(name) != nil {
 		if err := q.checkOwner(c.connection); err != nil {
 			return err
 		}
 	}
-	return callChange(ctx, c.s, c.caller.Identity, unbindOp, b.name(c.host))
+	return callChange(ctx, c.s, c.caller.Identity, unbindOp, name)
 }

@@ -18,8 +18,8 @@ const maxMillis = 315_360_000_000
 
 // comparedArguments have to be equivalent in each declaration of a queue.
 var comparedArguments = []string{
-	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length", "x-max-priority", "x-overflow",
-	"x-delivery-limit", "x-queue-type", "x-max-length-bytes", "x-single-active-consumer",
+	"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-length", "x-max-length-bytes", "x-max-priority",
+	"x-overflow", "x-single-active-consumer", "x-queue-type", "x-delivery-limit",
 }
 
 // Arguments reads the arguments of a queue, and keeps the first error.
@@ -107,6 +107,9 @@ func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
 
 // DeclareQueue creates a queue, or checks that the one of its name is equivalent.
 func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wire.QueueDeclare) (*queues.Queue, error) {
+	if q, err := client.Queue(name); err == nil { // like RabbitMQ, it only compares the arguments then
+		return q, checkEquivalent(q, m)
+	}
 	settings, err := settingsOf(m)
 	if err != nil {
 		return nil, err

@@ -91,11 +91,16 @@ func MessageOf(m *wire.BasicPublish, p wire.Properties, body []byte) (*queues.Me
 			out.OpenKeys = len(out.FurtherKeys)
 		}
 	}
-	if p.Headers().Has("BCC") {
-		p = with(p, wire.Headers, wire.TableValue(p.Headers().Without("BCC")))
-	}
-	out.Properties, out.FurtherHeaders = storedProperties(p)
+	out.Properties, out.FurtherHeaders = storedProperties(WithoutBlindCopies(p))
 	return out, nil
+}
+
+// WithoutBlindCopies removes the header BCC, which no client gets.
+func WithoutBlindCopies(p wire.Properties) wire.Properties {
+	if !p.Headers().Has("BCC") {
+		return p
+	}
+	return with(p, wire.Headers, wire.TableValue(p.Headers().Without("BCC")))
 }
 
 // with sets a property, unless the value does not fit it.
