@@ -223,6 +223,7 @@ func (c *consumer) awaitCredit(ctx context.Context) int {
 		}
 		select {
 		case <-c.wake:
+		case <-c.subscription.Pause():
 		case <-ctx.Done():
 			return 0
 		}

@@ -37,3 +37,14 @@ func TestADeadLetterReachesAQueueWithPriorities(t *testing.T) {
 	}
 	require.Equal(t, "high low", c.drain("dead"))
 }
+
+func TestALowerPriorityGetsMessagesIfAnEarlierConsumerHasNoCredit(t *testing.T) {
+	r := newRig(t, 1, nil)
+	high, low := r.dial(0), r.dial(0)
+	high.declare("q")
+	high.consume("q", 1)
+	high.publish("", "q", "a b")
+	high.expect("a")
+	call[*wire.BasicConsumeOK](low, &wire.BasicConsume{Queue: "q", Arguments: fields("x-priority", -1)})
+	low.expect("b")
+}

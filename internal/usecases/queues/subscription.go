@@ -16,11 +16,12 @@ var ErrQueueDeleted = errors.New("the queue was deleted")
 
 // Subscription is one consumer of a queue. One goroutine at a time may call its methods.
 type Subscription struct {
-	client *Client
-	queue  *Queue
-	serial uint64 // of its use
-	end    context.CancelCauseFunc
-	turns  turns
+	client  *Client
+	queue   *Queue
+	serial  uint64 // of its use
+	end     context.CancelCauseFunc
+	turns   turns
+	changed chan struct{} // gets a value when the queue's row may have changed
 }
 
 // Subscribe begins a consumer, which has to be closed. The caller sets its Tag, Prefetch, Priority and Sole. The returned context also ends
@@ -49,7 +50,7 @@ func (c *Client) Subscribe(ctx context.Context, q *Queue, consumer Consumer) (*S
 		return nil, nil, err
 	}
 	ctx, end := context.WithCancelCause(ctx)
-	sub := &Subscription{client: c, queue: q, serial: serial, end: end}
+	sub := &Subscription{client: c, queue: q, serial: serial, end: end, changed: make(chan struct{}, 1)}
 	sub.turns.needed = q.hasTurns() || consumer.Priority != 0
 	c.s.subscriptions.add(sub)
 	c.s.subscriptions.endOthers(q.Topic, c.s)
@@ -130,7 +131,7 @@ func (ss *subscriptions) topics() (list []string) {
 	return list
 }
 
-// endOthers ends the consumers of a topic whose queue is not the topic's current one.
+// endOthers ends the consumers of a topic whose queue is not the topic's current one, and wakes paused ones whose queue has turns.
 func (ss *subscriptions) endOthers(topic string, s *Service) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -138,6 +139,11 @@ func (ss *subscriptions) endOthers(topic string, s *Service) {
 	for sub := range ss.all[topic] {
 		if current == nil || sub.queue.ID != current.ID {
 			sub.end(ErrQueueDeleted)
+		} else if current.hasTurns() {
+			select {
+			case sub.changed <- struct{}{}:
+			default:
+			}
 		}
 	}
 }

@@ -98,6 +98,7 @@ type turns struct {
 	round  uint64
 	active bool        // it was the single active consumer at its last request
 	began  int64       // when it has begun to wait for messages; ms
+	paused bool        // the leader has been told in this round that the consumer has no credit
 	busy   *time.Timer // tells the leader that the consumer is busy; may be nil
 }
 
@@ -115,7 +116,7 @@ func (s *Service) callTurn(ctx context.Context, r turnRequest) (bool, error) {
 func (sub *Subscription) receiveInTurn(ctx context.Context, limit int) ([]*Delivery, error) {
 	c, q, t := sub.client, sub.queue, &sub.turns
 	t.stop()
-	t.round++
+	t.round, t.paused = t.round+1, false
 	request := turnRequest{Node: c.s.presence.node, Serial: sub.serial, Round: t.round}
 	granted, err := c.s.callTurn(ctx, request)
 	if granted && !t.active && q.Settings.SingleActive {
@@ -131,19 +132,38 @@ func (sub *Subscription) receiveInTurn(ctx context.Context, limit int) ([]*Deliv
 	list, again, err := c.receive(ctx, q, limit, 0, cmp.Or(t.began, began))
 	t.began = 0
 	switch {
-	case len(list) > 0 && !q.Settings.SingleActive:
-		pause := busyAfter
-		if len(list) >= limit {
-			pause = 0
-		}
-		request.Busy = true
-		t.busy = panics.AfterFunc(c.s.opts.Log, pause, func() { _, _ = c.s.callTurn(context.Background(), request) }) // a new leader knows no credit
+	case len(list) >= limit:
+		sub.Pause()
+	case len(list) > 0:
+		sub.reportBusy(busyAfter)
 	case len(list) == 0 && !again && err == nil:
 		r := popRequest(q, 1)
 		r.Only, r.Wait, t.began = popping.Ask, turnWait, began
 		err = c.s.awaitMessages(ctx, c.session(), q, r)
 	}
 	return list, err
+}
+
+// Pause says that the consumer has no credit, so that lower priorities get messages until its next Receive. A consumer with a priority may
+// come later, so Pause has to be called again whenever the result has a value.
+func (sub *Subscription) Pause() <-chan struct{} {
+	t := &sub.turns
+	if q := sub.client.s.queue(sub.queue.Topic); !t.paused && q != nil && q.hasTurns() {
+		t.needed, t.paused = true, true
+		sub.reportBusy(0)
+	}
+	return sub.changed
+}
+
+// reportBusy tells the leader after a delay that the consumer wants no turn in this round.
+func (sub *Subscription) reportBusy(delay time.Duration) {
+	s, t := sub.client.s, &sub.turns
+	if sub.queue.Settings.SingleActive {
+		return
+	}
+	t.stop()
+	request := turnRequest{Node: s.presence.node, Serial: sub.serial, Round: t.round, Busy: true}
+	t.busy = panics.AfterFunc(s.opts.Log, delay, func() { _, _ = s.callTurn(context.Background(), request) }) // a new leader knows no credit
 }
 
 // awaitMessages runs a request that takes no messages at each shard of a queue, until one has some.
