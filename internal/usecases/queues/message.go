@@ -103,7 +103,7 @@ func messageOf(q *Queue, r *message.Record) Message {
 			m.FurtherKeys, m.OpenKeys = slices.Concat(keys["open"], keys["blind"]), len(keys["open"])
 		}
 	}
-	if !hasKey && m.Exchange == "" {
+	if !hasKey && m.Exchange == "" && len(m.FurtherKeys) == 0 { // another protocol has sent it
 		m.RoutingKey = q.Name
 	}
 	return m
