@@ -118,26 +118,38 @@ func (c *groupChecker) findRestarts() {
 	}
 	for _, m := range c.topic.messages {
 		for _, d := range m.find(delivered, c.group) {
-			i := slices.IndexFunc(m.copies, func(at place) bool { return d.step != nil && at.offset == d.step.offset })
-			if i < 0 || c.offsetBefore(d) >= 0 && !c.followsExpired(d) {
+			places := c.placesOf(m) // retention may have deleted the message since
+			i := slices.IndexFunc(places, func(at place) bool { return d.step != nil && at.offset == d.step.offset })
+			if i < 0 || !c.mayBeginQueue(d, places[i]) {
 				continue
 			}
-			for _, loss := range c.losses.on(m.copies[i].shard).during(0, d.start) {
+			for _, loss := range c.losses.on(places[i].shard).during(0, d.start) {
 				if slices.ContainsFunc(c.reread, func(e *event) bool {
-					return e.end < d.start && e.step != nil && e.step.offset > d.step.offset && (!e.place.known() || e.place.sameQueue(m.copies[i])) &&
+					return e.end < d.start && e.step != nil && e.step.offset > d.step.offset && (!e.place.known() || e.place.sameQueue(places[i])) &&
 						loss.overlaps(e.message.events[0].start, e.end)
 				}) {
-					c.restarts = append(c.restarts, restart{m.copies[i], loss})
+					c.restarts = append(c.restarts, restart{places[i], loss})
 				}
 			}
 		}
 	}
 }
 
+// mayBeginQueue reports whether the place of a delivery may have been the first of its queue at that time.
+func (c *checker) mayBeginQueue(d *event, at place) bool {
+	if c.followsExpired(d) {
+		return true
+	}
+	precedes := func(m *message) bool { // the audit cannot tell aborted offsets from deleted ones
+		return slices.ContainsFunc(c.placesOf(m), func(other place) bool { return other.sameQueue(at) && other.offset < at.offset })
+	}
+	return c.offsetBefore(d) < 0 && (slices.Contains(d.message.copies, at) || !slices.ContainsFunc(c.topic.messages, precedes))
+}
+
 // restartsOver returns the losses after a time that have made the group read a message's queue again.
 func (c *groupChecker) restartsOver(m *message, since time.Duration) (losses timeline) {
 	for _, r := range c.restarts {
-		if r.loss.end >= since && slices.ContainsFunc(m.copies, r.at.sameQueue) {
+		if r.loss.end >= since && slices.ContainsFunc(c.placesOf(m), r.at.sameQueue) {
 			losses = append(losses, r.loss)
 		}
 	}

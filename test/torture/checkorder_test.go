@@ -97,6 +97,19 @@ var kafkaAnomalies = []anomaly{
 		why: announcedLoss, cause: loses(shardA, 20, 40),
 		misses: misses{"nothing lost was read": loses(shardA, 30, 40), "another shard": loses(shardB, 20, 40), "a crash": strikes(Kills, 35, 40)},
 	},
+	{
+		name: "partition that is read again before it expires", rule: "duplicate", feature: "Kafka group",
+		play: both(both(readsAgain(0, at(1)), expires(at(1))), func(s *script) { s.first().copies = nil }),
+		why:  announcedLoss, cause: loses(shardA, 20, 40), misses: misses{"nothing lost was read": loses(shardA, 30, 40), "another shard": loses(shardB, 20, 40)},
+	},
+	{
+		name: "repeat from the middle of a partition that expires later", rule: "duplicate", feature: "Kafka group",
+		play: both(both(readsAgain(5, at(6)), operates(Expires, 100, 101)), func(s *script) { s.first().copies, s.topic.starts = nil, []place{at(6)} }),
+		misses: misses{"a loss": loses(shardA, 20, 40), "a loss, with transactions": both(loses(shardA, 20, 40), func(s *script) {
+			s.topic.features = append(s.topic.features, featureNamed(kafkaTransactionName))
+			s.sendTo(at(4))
+		})},
+	},
 	{name: "repeat from the middle of a partition", rule: "duplicate", feature: "Kafka group", play: readsAgain(5, at(6)), misses: misses{"a loss": loses(shardA, 20, 40)}},
 	{
 		name: "restart of another partition", rule: "duplicate", feature: "Kafka group", play: readsAgain(0, place{shardA, 1, 1}),
