@@ -66,6 +66,9 @@ var plantedFaults = []plantedFault{
 	{"a Kafka commit reaches only one shard", "stored|exactly once|duplicate|export|backup", "Kafka transaction,Kafka loop", "usecases/kafkatxn/end.go", "Commit: t.State == PrepareCommit}", "Commit: t.State == PrepareCommit && !(PLANTED && shard == \"broker-b\")}"},
 	{"a repeated delivery of copies is stored again", "routed once", "routing,crash", "broker/transfer/routed/builder.go", "&& mark.Covers(&original) {", "&& mark.Covers(&original) && !PLANTED {"},
 	{"a checkpoint saves no cursor of a destination", "routed|routed once", "routing,crash", "usecases/routing/forwarder/checkpoint.go", "changes = append(changes, l.save()...)", "if !PLANTED { changes = append(changes, l.save()...) }"},
+	{"a requeue counts no attempt", "redelivered", "AMQP consumer", "usecases/queues/settle.go", "err = session.Requeue(ctx, receipts...)", "if PLANTED { err = session.Release(ctx, receipts...) } else { err = session.Requeue(ctx, receipts...) }"},
+	{"a rejected message is dropped", "delivered", "AMQP fan-out", "usecases/queues/deadletter.go", "s.opts.Gateway.Open(id, nil).SendAll(ctx, outgoing)", "if !PLANTED || s.now()%4 != 0 { s.opts.Gateway.Open(id, nil).SendAll(ctx, outgoing) }"},
+	{"a silent node keeps its temporary queues", "temporary", "AMQP temporary,crash", "usecases/queues/usage.go", "if node != u.own && time.Since(n.heard) >= nodeTimeout {", "if PLANTED { n.heard = time.Now() }; if node != u.own && time.Since(n.heard) >= nodeTimeout {"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.

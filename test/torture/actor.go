@@ -116,6 +116,9 @@ func (a *actor) close() {
 	a.closeChannel()
 	a.stopJava()
 	a.closeKafka()
+	if p, ok := a.state.(*publisher); ok {
+		p.disconnect()
+	}
 	if a.raw != nil {
 		a.raw.disconnectAll()
 	}

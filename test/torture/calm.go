@@ -30,6 +30,11 @@ func (r *run) playCalm() {
 	r.finish(e, result{outcome: succeeded})
 }
 
+func (r *run) isCalm() (calm bool) {
+	r.locked(func() { calm = r.now() < r.calmUntil })
+	return calm
+}
+
 // outlastCalm waits for the end of a calm stretch, and reports whether ctx still lasts.
 func (r *run) outlastCalm(ctx context.Context) bool {
 	var left time.Duration

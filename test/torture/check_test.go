@@ -25,7 +25,7 @@ type anomaly struct {
 
 type misses map[string]act
 
-var anomalies = slices.Concat(storageAnomalies, removalAnomalies, deliveryAnomalies, repeatAnomalies, orderAnomalies, kafkaAnomalies, toolAnomalies, shapeAnomalies, routingAnomalies)
+var anomalies = slices.Concat(storageAnomalies, removalAnomalies, deliveryAnomalies, repeatAnomalies, orderAnomalies, kafkaAnomalies, toolAnomalies, shapeAnomalies, routingAnomalies, queueAnomalies)
 
 func (a anomaly) checkWith(further act) (brokenRules []string, _ Coverage) {
 	s := newScript(a.kind, a.feature)

@@ -44,6 +44,10 @@ func (c *groupChecker) checkMessage(m *message) {
 	c.checkNotEarly(m)
 	c.checkDelivered(m)
 	c.checkDeadLetter(m)
+	if c.group.queue {
+		c.checkRedelivered(m)
+		c.checkQueueOrder(m)
+	}
 	if c.group.leased {
 		c.checkAcknowledgements(m)
 		c.checkLeases(m)
@@ -70,8 +74,9 @@ func (c *groupChecker) checkDelivered(m *message) {
 	if !g.subscribes(m) || len(m.copies) == 0 && c.absences[m.number] == noExcuse {
 		return
 	}
-	missing := !g.dead[m.number] && m.find(handled, g, succeeded) == nil
-	why := cmp.Or(c.goneUnread(m), announcedLoss.when(c.lostRetry(m) || c.passed(m)))
+	dead := g.dead[m.number] || g.queue && m.find(deadLetter, g) != nil // nobody resends those of a queue
+	missing := !dead && m.find(handled, g, succeeded) == nil
+	why := cmp.Or(c.goneUnread(m), announcedLoss.when(c.lostRetry(m) || c.lostRejection(m) || c.passed(m)))
 	if why == noExcuse {
 		why = c.lostCopy(m, missing)
 	}
@@ -80,10 +85,10 @@ func (c *groupChecker) checkDelivered(m *message) {
 	}
 }
 
-// goneUnread finds the cause for which a message may have left the topic before the group had it. Retention waits for nobody.
-// The removal of a shard waits for groups, but not for broadcast members that are away.
+// goneUnread finds the cause for which a message may have left the topic before the group had it. Retention waits only for the consumers
+// of a queue that has made its own topic. The removal of a shard waits for groups, but not for broadcast members that are away.
 func (c *groupChecker) goneUnread(m *message) excuse {
-	if len(m.copies) > 0 {
+	if len(m.copies) > 0 || c.group.queue && c.topic.fanOut != nil {
 		return noExcuse
 	}
 	if c.absences[m.number] != removedShard {
@@ -129,7 +134,7 @@ func (c *groupChecker) checkDeadLetter(m *message) {
 func (c *groupChecker) attemptsLeft(m *message, before time.Duration) (left, unseen int) {
 	g, from := c.group, m.events[0].start
 	if g.endless {
-		return 1, 0
+		return 1 - len(m.find(rejected, g).during(0, before)), 0
 	}
 	if !g.leased {
 		if g.feature.java { // the driver fails the deliveries of a client that stops

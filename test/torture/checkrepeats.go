@@ -40,13 +40,21 @@ func (r *repeatCauses) add(why excuse, events timeline) {
 
 // use spends a cause that has begun before a time.
 func (r *repeatCauses) use(before time.Duration) excuse {
+	i, why := r.find(before)
+	if i >= 0 {
+		r.unused = slices.Delete(r.unused, i, i+1)
+	}
+	return why
+}
+
+// find returns the index of the cause that use would spend, or -1.
+func (r *repeatCauses) find(before time.Duration) (int, excuse) {
 	for i, cause := range r.unused {
 		if cause.from <= before {
-			r.unused = slices.Delete(r.unused, i, i+1)
-			return cause.why
+			return i, cause.why
 		}
 	}
-	return noExcuse
+	return -1, noExcuse
 }
 
 // commonCauses returns those that hold for each kind of group: further copies, and replays since a time.
@@ -123,8 +131,16 @@ func (c *groupChecker) checkAcknowledgements(m *message) {
 	causes := c.commonCauses(m, m.events[0].start)
 	for _, ack := range acks {
 		c.addUndoneAck(causes, ack)
-		again := forever
-		if i := slices.IndexFunc(deliveries, func(d *event) bool { return d.start > ack.end }); i >= 0 {
+		again, attempts := forever, 0
+		for _, d := range deliveries {
+			if d.end <= ack.end {
+				attempts = max(attempts, d.attempt)
+			}
+		}
+		isLater := func(d *event) bool { // a queue's consumer cannot tell when a message was leased for it, but the server counts the attempts
+			return d.start > ack.end || c.group.queue && d.attempt > attempts
+		}
+		if i := slices.IndexFunc(deliveries, isLater); i >= 0 {
 			again = deliveries[i].end
 		}
 		if c.breaks("acknowledged", again < forever, causes.use(again)) {

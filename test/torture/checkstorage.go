@@ -66,6 +66,9 @@ func (c *checker) maxCopies(m *message) (most int, why excuse) {
 		if slices.ContainsFunc(c.forks.on(e.place.shard).during(e.start, e.end), func(l *event) bool { return m.numbered || l.note == uncommitted }) {
 			most, why = most+1, salvagedCopy // the client or a node has repeated the send, and the survivors and the salvage bring an attempt each
 		}
+		if m.isForwarded() && c.forks.overlaps(e.start, c.storedBy(e)) {
+			most, why = 2*most, salvagedCopy // as for the copy of any binding
+		}
 	}
 	why = cmp.Or(why, repeatedSend.when(most > 1))
 	if m.topic.deduplicates() && most > 1 {
@@ -206,9 +209,11 @@ func (c *checker) countExpired(starts []place) {
 }
 
 // checkBatch requires all messages of a batch or an XA branch, if one is stored. They share a shard and an entry of its log.
+// A topic that keeps unconsumed messages may keep only some of them.
 func (c *checker) checkBatch(m *message) {
 	begun := slices.ContainsFunc(m.batch, func(other *message) bool { return other != m && len(other.copies) > 0 })
-	if begun && c.breaks("all or nothing", len(m.copies) == 0, noExcuse) {
+	consumed := c.topic.fanOut != nil && c.absences[m.number] == retention && m.wasDelivered()
+	if begun && c.breaks("all or nothing", len(m.copies) == 0 && !consumed, noExcuse) {
 		c.await("all or nothing", nil, m, "%s is missing, and other messages of its batch are stored", m)
 	}
 }

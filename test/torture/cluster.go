@@ -88,11 +88,15 @@ const (
 // HasSingleServer reports whether a seed is played with one server that has no --join.
 func HasSingleServer(seed uint64) bool { return seed%5 == 4 }
 
+// NewSettings are those of [Settings] that the last release does not know.
+var NewSettings = []string{"amqp-port", "stomp-port"}
+
 // Settings returns the server settings that the workload relies on. Most seeds have a region, so that they can have a standby.
 func Settings(seed uint64) map[string]string {
 	settings := map[string]string{
 		"initial-user": `{"username":"` + administrator + `","password":"` + userSecret + `"}`, "require-authentication": "true",
 		"auto-create-topics": "false", "auto-create-groups": "false", "kafka-port": kafkaPort, "max-message-bytes": strconv.Itoa(maxMessageBytes),
+		"amqp-port": amqpPort, "stomp-port": stompPort,
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
 		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
 	}

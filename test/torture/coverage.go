@@ -15,6 +15,7 @@ var maxExcused = map[string]int{
 	"delivered": 30, "dead letter": 70, "reset": 45, "not early": 15, "lease": 50, "acknowledged": 65, "duplicate": 80,
 	"XA": 5, "rules": 5, "loss": 10, "backup": 50, "export": 25, "archive": 2, "import": 0, "takeover": 0, "drain": 0,
 	"purge": 40, "shrink": 50, "exactly once": 15, "routed": 30, "routed once": 15, "routed in order": 15,
+	"redelivered": 95, "queue order": 80, "temporary": 15,
 }
 
 // Coverage counts the cases of each rule by their excuse. A case is excused if it would have passed with a wrong result.

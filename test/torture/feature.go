@@ -17,6 +17,8 @@ type feature struct {
 	java bool
 	// kafka says that the feature uses Kafka's protocol.
 	kafka bool
+	// queues says that it uses AMQP or STOMP. Each fan-out has such features, also if the seed does not.
+	queues bool
 	// setUp, if set, runs before all else, and says whether it has succeeded.
 	setUp func(*actor) bool
 
@@ -33,6 +35,7 @@ type feature struct {
 	// change alters the cluster's nodes or shards. It is scheduled like a fault, and returns when the change is complete.
 	change func(*actor)
 	// prepare and conclude, if set, run before and after the episode of a change, without faults. prepare returns whether the change is possible.
+	// Of a feature that is no change, conclude runs once, at the end of the run.
 	prepare  func(*actor) bool
 	conclude func(*actor)
 	traits   Trait // of the operations
@@ -72,6 +75,7 @@ type groupKind struct {
 	resets    bool // members follow a reset
 	endless   bool // a failing message never becomes a dead letter
 	fifo      bool // the group has the flag orderly
+	queue     bool // it is the group of the queue that has the topic's name
 	renewed   bool // the server renews a lease until the member ends it
 
 	wants func(*message) bool // the messages that the group has to get; nil: all

@@ -32,9 +32,13 @@ type group struct {
 }
 
 func newGroups(t *topic, f *feature) (groups []*group) {
+	name := t.name
+	if !f.group.queue {
+		name += "-" + strings.ReplaceAll(f.name, " ", "-")
+	}
 	for member := range membersOfGroup {
 		if member == 0 || f.group.broadcast {
-			groups = append(groups, &group{groupKind: f.group, name: t.name + "-" + strings.ReplaceAll(f.name, " ", "-"), topic: t, feature: f})
+			groups = append(groups, &group{groupKind: f.group, name: name, topic: t, feature: f})
 		}
 		last := groups[len(groups)-1]
 		last.members = append(last.members, member)
@@ -59,6 +63,9 @@ func (g *group) definition() manage.NewGroup {
 	return manage.NewGroup{Name: g.name, GroupChange: change}
 }
 
+// joins is the note of a member's first event.
+const joins = "joins"
+
 // playMember has a member come and go under one name until life ends. Members stay once the load is over.
 func (g *group) playMember(life context.Context, member int) {
 	r := g.topic.run
@@ -76,7 +83,7 @@ func (g *group) playMember(life context.Context, member int) {
 			}
 			leave()
 		})
-		a.observe(a.event(membership, nil, "joins"))
+		a.observe(a.event(membership, nil, joins))
 		err := g.feature.consume(session, a)
 		leaving.Stop()
 		leave()

@@ -24,6 +24,7 @@ const (
 	handled    eventKind = "handling"
 	acked      eventKind = "ack"
 	released   eventKind = "release"
+	rejected   eventKind = "rejection"   // to a dead-letter exchange
 	committed  eventKind = "commit"      // of the offset behind a handling
 	read       eventKind = "read"        // by the auditor
 	deadLetter eventKind = "dead letter" // from its store time to the audit
@@ -75,6 +76,7 @@ type event struct {
 	place      place         // of an operation or a loss, the only shard that it concerns
 	lease      time.Duration // of a delivery; 0 if the client cannot know when it ends
 	attempt    int           // of a delivery, from 1
+	previous   *event        // of a queue's delivery, its consumer's latest one without the flag redelivered
 	commit     *event        // of a handling, if the member knows that its offset is stored
 	shift      time.Duration // of a fault, by how much it has set a clock wrong
 	traits     Trait

@@ -22,9 +22,10 @@ func init() {
 }
 
 // choosePadding decides whether the next message gets the large property. An import reads as RocketMQ's clients do, so its source has none.
+// Other protocols would not see so large a header of AMQP or STOMP.
 func (a *actor) choosePadding() bool {
 	const padded = 25 // one in so many
-	return slices.Contains(a.topic.features, featureNamed(largePropertiesName)) && a.topic.server == "" && !a.feature.java && a.oneIn(padded)
+	return slices.Contains(a.topic.features, featureNamed(largePropertiesName)) && a.topic.server == "" && !a.feature.java && !a.feature.queues && a.oneIn(padded)
 }
 
 // properties are those of the message's sender; most have none.

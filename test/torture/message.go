@@ -22,6 +22,9 @@ type message struct {
 	lite         string // the name of a lite topic
 	delay        time.Duration
 	padded       bool // it has a large property
+	typed        bool // it has the properties of an AMQP publisher
+
+	twin, original *message // one publication to a fan-out is a message in each queue; the twin has the body of its original
 
 	batch    []*message // all or none of them are stored
 	follows  *message   // the previous message with the key
@@ -48,7 +51,7 @@ func (a *actor) newMessage(shape func(*message)) *message {
 			m.due = a.now() + m.delay
 		}
 		m.number = len(a.messages)
-		a.messages, a.topic.messages = append(a.messages, m), append(a.topic.messages, m)
+		a.messages, m.topic.messages = append(a.messages, m), append(m.topic.messages, m)
 	})
 	return m
 }
@@ -69,8 +72,13 @@ func (a *actor) newBatch() []*message {
 
 func (m *message) id() string { return fmt.Sprintf("%032X", m.number) }
 
+func (m *message) origin() *message { return cmp.Or(m.original, m) }
+
+// isForwarded reports whether a message waits in a delayed exchange, from which a binding of the server copies it.
+func (m *message) isForwarded() bool { return m.typed && m.delay > 0 }
+
 func (m *message) body() []byte {
-	return bytes.Repeat(fmt.Appendf(nil, "%0*d ", numberBytes-1, m.number), m.size/numberBytes)
+	return bytes.Repeat(fmt.Appendf(nil, "%0*d ", numberBytes-1, m.origin().number), m.size/numberBytes)
 }
 
 // sequence names the messages that an ordered consumer gets in order.
@@ -95,7 +103,9 @@ func (a *actor) identify(body []byte, padding string) (m *message) {
 	number, err := strconv.Atoi(string(body[:min(len(body), numberBytes-1)]))
 	a.locked(func() {
 		if err == nil && number >= 0 && number < len(a.messages) {
-			m = a.messages[number]
+			if m = a.messages[number]; m.twin != nil && m.twin.topic == a.topic {
+				m = m.twin
+			}
 		}
 	})
 	if m == nil || !bytes.Equal(body, m.body()) {

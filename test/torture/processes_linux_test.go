@@ -62,6 +62,7 @@ type processes struct {
 type node struct {
 	localcluster.Node
 	host               *localcluster.Host
+	settings           map[string]string
 	held, frozen, slow int // how many faults make it so
 	mayExit            int // how many faults and operations allow that
 	lastFreeze         time.Time
@@ -153,20 +154,27 @@ func (c *processes) newNode(others map[string]string) *node {
 	if err != nil {
 		panic(err)
 	}
-	n := &node{host: host, Node: localcluster.Node{
-		Program: host.WrapCommand(c.program), Dir: c.t.TempDir(), Address: host.Address, LogFile: c.logs + "-" + host.IP + ".log",
+	n := &node{host: host, settings: maps.Clone(c.settings), Node: localcluster.Node{
+		Dir: c.t.TempDir(), Address: host.Address, LogFile: c.logs + "-" + host.IP + ".log",
 		Env: []string{"METAQ_CLUSTER_SECRET=" + secret},
 	}}
-	settings := maps.Clone(c.settings)
-	maps.Copy(settings, others)
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		n.Args = append(n.Args, "--set="+name+"="+settings[name])
-	}
+	maps.Copy(n.settings, others)
+	n.install(c.program)
 	c.check(os.Mkdir(n.folder(), 0o700))
 	if c.smallDisks {
 		c.check(syscall.Mount("tmpfs", n.folder(), "tmpfs", 0, "size=256m"))
 	}
 	return n
+}
+
+// install chooses the program of the node's next start, and the settings that this knows.
+func (n *node) install(program string) {
+	n.Program, n.Args = n.host.WrapCommand(program), nil
+	for _, name := range slices.Sorted(maps.Keys(n.settings)) {
+		if program == os.Getenv("METAQ_BIN") || !slices.Contains(torture.NewSettings, name) {
+			n.Args = append(n.Args, "--set="+name+"="+n.settings[name])
+		}
+	}
 }
 
 func (n *node) folder() string { return filepath.Join(n.Dir, "data") }
@@ -306,7 +314,7 @@ func (c *processes) Restart(address string) {
 	var running *localcluster.Process
 	c.locked(func() {
 		c.program = os.Getenv("METAQ_BIN")
-		n.Program = n.host.WrapCommand(c.program)
+		n.install(c.program)
 		if n.held++; n.held == 1 {
 			running = n.Process
 		}

@@ -170,7 +170,14 @@ func (r *run) play(faults []Fault) {
 	r.log("the faults are over")
 	defer time.AfterFunc(Patience, r.cancel).Stop()
 	actors.Wait()
-	r.awaitHealth()
+	if !r.awaitHealth() {
+		return
+	}
+	for _, f := range features {
+		if f.change == nil && f.conclude != nil {
+			f.conclude(r.newActor(f.name, f, nil))
+		}
+	}
 }
 
 func (r *run) anyNode() string { return pick(r.random, r.cluster.Nodes()...) }

@@ -25,7 +25,8 @@ type topic struct {
 	features     []*feature
 	groups       []*group
 	destinations []*destination
-	server       string // the single server that has the topic; empty for the cluster
+	fanOut       *fanOut // if the topic is one of its queues
+	server       string  // the single server that has the topic; empty for the cluster
 
 	// The following are guarded by the history's lock.
 	messages    []*message
@@ -46,6 +47,8 @@ func (t *topic) String() string { return fmt.Sprintf("%s@%.0f", t.name, t.born.S
 
 func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
 
+func (t *topic) isAvailable() bool { return t.attributes["consistency"] != "" }
+
 func (t *topic) keptForEver() bool { return t.attributes["retention.time"] != "" }
 
 func (t *topic) path() string { return "/topics/" + t.name }
@@ -63,16 +66,24 @@ func (r *run) newTopic(name string) *topic {
 		t.attributes = maps.Collect(maps.All(t.attributes))
 		t.attributes["retention.time"] = "forever"
 	}
-	consumers := r.sampleFeatures(func(f *feature) bool { return f.consume != nil }, maxGroups)
+	fits := func(f *feature) bool { return !f.queues || name != importedTopic } // an import brings no queues
 	t.features = slices.Concat(
-		r.sampleFeatures(func(f *feature) bool { return f.produce != nil }, maxProducers), consumers,
+		r.sampleFeatures(func(f *feature) bool { return f.produce != nil && fits(f) }, maxProducers),
+		r.sampleFeatures(func(f *feature) bool { return f.consume != nil && fits(f) }, maxGroups),
 		r.usable(func(f *feature) bool { return f.manage != nil }),
 	)
-	for _, f := range consumers {
-		t.groups = append(t.groups, newGroups(t, f)...)
-	}
+	t.addGroups()
 	t.destinations = newDestinations(t)
 	return t
+}
+
+// addGroups gives each kind of consumer its groups. A topic has only one queue.
+func (t *topic) addGroups() {
+	for _, f := range t.features {
+		if f.consume != nil && !slices.ContainsFunc(t.groups, func(g *group) bool { return g.queue && f.group.queue }) {
+			t.groups = append(t.groups, newGroups(t, f)...)
+		}
+	}
 }
 
 // sampleFeatures returns up to count enabled features that match. Demanded ones come first.
@@ -95,7 +106,9 @@ func (t *topic) play(load context.Context) bool {
 	var members, senders sync.WaitGroup
 	defer members.Wait()
 	defer end()
-	members.Go(func() { auditor.auditRemovals(life) })
+	if t.fanOut == nil { // the only shard of a queue is never removed
+		members.Go(func() { auditor.auditRemovals(life) })
+	}
 	members.Go(func() { auditor.watchBindings(life) })
 	for _, g := range t.groups {
 		for _, member := range g.members {
@@ -136,9 +149,9 @@ func (a *actor) createTopic() error {
 	t := a.topic
 	a.locked(func() { t.born = a.now() })
 	a.log("topic %s has %v", t, slices.Sorted(maps.Values(t.attributes)))
-	created := a.create("/topics", t.name, manage.NewTopic{Name: t.name, TopicChange: manage.TopicChange{Queues: new(int32(initialQueues)), Attributes: t.attributes}})
+	created := t.fanOut != nil || a.create("/topics", t.name, manage.NewTopic{Name: t.name, TopicChange: manage.TopicChange{Queues: new(int32(initialQueues)), Attributes: t.attributes}})
 	for _, g := range t.groups {
-		created = created && a.create("/groups", g.name, g.definition()) && a.setFirstOffsets(g)
+		created = created && a.createGroup(g) && a.setFirstOffsets(g)
 	}
 	for _, d := range t.destinations {
 		created = created && a.createDestination(d)
@@ -147,6 +160,13 @@ func (a *actor) createTopic() error {
 		return errPending
 	}
 	return nil
+}
+
+func (a *actor) createGroup(g *group) bool {
+	if g.queue {
+		return a.completeAMQP("declare "+g.name, g.topic.declaration())
+	}
+	return a.create("/groups", g.name, g.definition())
 }
 
 // create repeats a request until the object exists. A conflict is no proof of that, because a name stays taken until all shards have deleted it.
