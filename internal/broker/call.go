@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/buffers"
@@ -305,14 +306,16 @@ func receivedOf(got *popping.Popped) (Received, error) {
 			a.More = true
 			continue
 		}
-		records, err := parseRecords(got.AppendRecords(nil, i))
+		raw, err := got.AppendRecords(make([]byte, 0, got.RecordBytes(i)), i)
+		a.Messages = slices.Grow(a.Messages, len(got.Offsets(i)))
+		for k, n := 0, 0; err == nil && len(raw) > 0; k, raw = k+1, raw[n:] {
+			a.Messages = append(a.Messages, Delivery{Receipt: got.Receipt(i, got.Offsets(i)[k])})
+			d := &a.Messages[len(a.Messages)-1]
+			n, err = d.Record.Parse(raw)
+			d.Record.Topic, d.Attempts = d.Receipt.Topic, d.Record.ReconsumeTimes+part.Count
+		}
 		if err != nil {
 			return Received{}, err
-		}
-		for k, rec := range records {
-			d := Delivery{Record: rec, Receipt: got.Receipt(i, got.Offsets(i)[k]), Attempts: rec.ReconsumeTimes + part.Count}
-			d.Record.Topic = d.Receipt.Topic
-			a.Messages = append(a.Messages, d)
 		}
 	}
 	return a, nil

@@ -1,8 +1,10 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/failure"
@@ -57,6 +59,9 @@ func callDetached[In, Out any](ctx context.Context, s *Session, op leader.Op[In,
 }
 
 func byShard(receipts []popping.Receipt) map[string][]popping.Receipt {
+	if len(receipts) > 0 && !slices.ContainsFunc(receipts, func(r popping.Receipt) bool { return !bytes.Equal(r.Broker, receipts[0].Broker) }) {
+		return map[string][]popping.Receipt{string(receipts[0].Broker): receipts}
+	}
 	lists := map[string][]popping.Receipt{}
 	for _, r := range receipts {
 		lists[string(r.Broker)] = append(lists[string(r.Broker)], r)

@@ -17,7 +17,7 @@ import (
 func (n *Server) openQueues(g *gateway.Gateway, replica *graph.Replica) {
 	n.queues = queues.New(queues.Options{
 		Router: n.router, Gateway: g, Manage: n.manage, Routing: n.routing, Graph: replica, Notation: mapping.Notation{}, Log: daemon.Throttle(n.log, refusedEvery),
-		AckTimeout: func() time.Duration { return n.settings().ConsumerTimeout },
+		AckTimeout: func() time.Duration { return n.opts.Reload.Current().ConsumerTimeout },
 	})
 }
 

@@ -50,6 +50,7 @@ type connection struct {
 	decoder wire.Decoder
 	// unfinished has the memory of the messages that are incomplete or uncommitted. As one request, those never wait for each other.
 	unfinished *memory.Reservation
+	batch      *memoryBatch // the latest
 	blocked    blockedChannels
 	channels   map[uint16]*channel
 	frames     atomic.Uint64 // doubled count of the frames that were read; odd while the reader works on one
@@ -130,7 +131,7 @@ func (c *connection) openAndRead(abort context.CancelFunc) error {
 
 func (c *connection) readFrame() (frontend.Frame, wire.Frame, error) {
 	var tooLarge error
-	raw, err := c.ReadFrame(frontend.Framing{HeadBytes: wire.FrameHeadBytes, Measure: func(head []byte) (size frontend.FrameSize, _ error) {
+	raw, err := c.ReadFrame(frontend.Framing{HeadBytes: wire.FrameHeadBytes, Bursts: true, Measure: func(head []byte) (size frontend.FrameSize, _ error) {
 		size.Bytes, tooLarge = wire.MeasureFrame(head, c.frameMax)
 		size.Memory = int64(size.Bytes)
 		if wire.FrameType(head[0]) != wire.FrameBody { // the header has reserved the copies of a body, and its frames must not wait for that memory

@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 func TestConsumersAndLimits(t *testing.T) {
@@ -141,4 +143,33 @@ func commitMovesAMessage(t *testing.T, a, b conn) {
 	b.expect("3")
 	b.close()
 	require.Equal(t, "3'", a.drain("q"))
+}
+
+func TestIdleConsumersShareTheMessages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	publisher, first, second := r.dial(0), r.dial(0), r.dial(0)
+	awaitIdle := func(consumers int32) {
+		testcluster.Until(t, func() error {
+			if n := r.servers[0].Broker().Admin(broker.ServerCaller()).PopsWaiting("q", "q", -1); n != consumers {
+				return fmt.Errorf("%d consumers wait", n)
+			}
+			return nil
+		})
+	}
+	publisher.declare("q")
+	first.consume("q", 0)
+	awaitIdle(1)
+	second.consume("q", 0)
+	for i, c := range []conn{first, second, first, second} {
+		awaitIdle(2)
+		publisher.publish("", "q", fmt.Sprint(i))
+		c.expect(fmt.Sprint(i))
+	}
+	awaitIdle(2)
+	call[*wire.TxSelectOK](publisher, &wire.TxSelect{})
+	publisher.publish("", "q", "a b c d")
+	call[*wire.TxCommitOK](publisher, &wire.TxCommit{})
+	first.expect("a b")
+	await[*wire.BasicDeliver](second)
 }

@@ -13,6 +13,9 @@ import (
 // maxUnfinishedSizes bounds the incomplete and uncommitted messages of a connection, as a multiple of max-message-bytes.
 const maxUnfinishedSizes = 16
 
+// messageOverhead is about what a message takes in memory besides its frames.
+const messageOverhead = 1 << 10
+
 // incoming is the message that a channel is reading.
 type incoming struct {
 	active     bool // basic.publish has come
@@ -20,6 +23,7 @@ type incoming struct {
 	header     *frontend.Frame     // nil until it has come
 	unfinished *memory.Reservation // the connection's, which has reserved bytes for the message
 	reserved   int64
+	batch      *memoryBatch // of a small message, in place of reserved
 	content    wire.ContentHeader
 	body       []byte
 }
@@ -29,6 +33,7 @@ func (in *incoming) release() {
 		in.header.Release()
 	}
 	in.unfinished.Give(in.reserved)
+	in.batch.leave()
 	*in = incoming{}
 }
 
@@ -62,8 +67,13 @@ func (ch *channel) readHeader(raw frontend.Frame, payload []byte) (err error) {
 	if size > uint64(limit) {
 		return refuse(wire.PreconditionFailed, "message size %d is larger than configured max size %d (max-message-bytes)", size, limit)
 	}
-	if bytes := frameCopies * int64(size); bytes > memory.Free/2 || ch.transaction != nil {
-		err = ch.reserve(bytes+frameCopies*int64(len(payload)), limit)
+	if bytes := frameCopies*(int64(size)+int64(len(payload))) + messageOverhead; bytes > memory.Free/2 || ch.transaction != nil {
+		err = ch.reserve(bytes, limit)
+	} else {
+		in.batch, err = ch.conn.joinBatch(bytes)
+	}
+	if errors.Is(err, memory.ErrExhausted) {
+		return refuse(wire.ResourceError, "%v", err)
 	}
 	if err == nil && size == 0 {
 		return ch.finishMessage()
@@ -79,9 +89,7 @@ func (ch *channel) reserve(bytes int64, maxMessageBytes int) error {
 			limit, maxUnfinishedSizes)
 	}
 	in.header.Memory.Give(in.header.Memory.Bytes())
-	if err := held.Take(ch.conn.ContextUntilDisconnect(), bytes); errors.Is(err, memory.ErrExhausted) {
-		return refuse(wire.ResourceError, "%v", err)
-	} else if err != nil {
+	if err := held.Take(ch.conn.ContextUntilDisconnect(), bytes); err != nil {
 		return err
 	}
 	in.unfinished, in.reserved = held, bytes

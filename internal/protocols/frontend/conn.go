@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"bufio"
 	"context"
 	"net"
 	"net/netip"
@@ -27,7 +26,7 @@ type Conn struct {
 	stopCtx, workCtx, waitCtx context.Context
 	cancelWaits               context.CancelFunc
 	tasks                     panics.Tasks
-	input                     *bufio.Reader
+	input                     input
 	writing                   sync.Mutex // held while a frame is written
 
 	signInTimer  *time.Timer  // closes the connection unless the client signs in within SignInTimeout; may be nil

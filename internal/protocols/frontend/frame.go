@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 )
 
 const (
-	readBufferBytes = 4 << 10
 	// Reading or writing a frame may take baseTransferTimeout, plus one second for each minTransferBytesPerSecond bytes.
 	baseTransferTimeout, minTransferBytesPerSecond = 30 * time.Second, 64 << 10
 )
@@ -27,6 +25,8 @@ type Framing struct {
 	HeadBytes int
 	// Measure returns the size of the frame that begins with head, or an error if the frame is too large for the protocol.
 	Measure func(head []byte) (FrameSize, error)
+	// Bursts says that clients send many small frames without waiting. The connection then has a larger buffer while a burst lasts.
+	Bursts bool
 }
 
 // FrameSize is the length of a frame and the memory that its request needs, as computed from the frame's first bytes.
@@ -76,6 +76,7 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 			c.cancelWaits()
 		}
 	}()
+	c.input.adapt(c, framing.Bursts)
 	head, err := c.peekFrameHead(framing.HeadBytes)
 	if err != nil {
 		return f, c.toTimeoutError(err, idleTimeout, c.listener.IdleTime())
@@ -99,8 +100,8 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 // peekFrameHead waits for the first bytes of the next frame, and returns them without consuming them. The idle timeout does not apply while
 // a request is unanswered.
 func (c *Conn) peekFrameHead(bytes int) ([]byte, error) {
-	if c.input == nil {
-		c.input = bufio.NewReaderSize(c, readBufferBytes)
+	if c.input.Buffered() >= bytes && !c.mustStopReading() {
+		return c.input.Peek(bytes)
 	}
 	for {
 		c.setReadTimeout(c.listener.IdleTime())
@@ -122,10 +123,12 @@ func (c *Conn) reserveMemoryAndRead(f *Frame, size FrameSize) error {
 	default:
 		f.Bytes = make([]byte, size.Bytes)
 	}
-	c.setReadTimeout(transferTimeout(size.Bytes))
-	f.Memory.Transfer(size.Bytes)
-	defer f.Memory.Transferred()
-	_, err := io.ReadFull(c.input, f.Bytes)
+	if c.input.Buffered() < size.Bytes {
+		c.setReadTimeout(transferTimeout(size.Bytes))
+		f.Memory.Transfer(size.Bytes)
+		defer f.Memory.Transferred()
+	}
+	_, err := io.ReadFull(c.input.Reader, f.Bytes)
 	return c.toTimeoutError(err, readTimeout, transferTimeout(size.Bytes))
 }
 

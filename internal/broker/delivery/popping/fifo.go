@@ -147,7 +147,7 @@ func (p *Pass) fifoOffset(q *attempt, in *fifoQueue) message.QueueOffset {
 // popLists takes messages of one queue: those that wait in ready lists, then new ones.
 func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 	at, end := p.fifoOffset(q, in), in.topic.Queues.Queues[in.id].StableEnd()
-	if at == end && in.lists == nil {
+	if at == end && (in.lists == nil || q.WorkQueue && in.lists.ReadyLen() == 0) {
 		return
 	}
 	if c := q.by.cursor(in.kind, in.id); c.inFlight > 0 {
@@ -164,10 +164,11 @@ func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 	}
 	var s selection
 	c := entry.PopFIFO{From: at, Next: at}
-	if q.WorkQueue {
-		p.selectLowest(q, in, &s, &c)
-	} else {
+	switch {
+	case !q.WorkQueue:
 		p.selectByGroup(q, in, &s, &c)
+	case q.share(int(end-max(at, 0)) + in.lists.ReadyLen()):
+		p.selectLowest(q, in, &s, &c)
 	}
 	switch {
 	case len(s.entries)+len(c.Read) > 0:

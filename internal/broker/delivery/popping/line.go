@@ -7,15 +7,34 @@ package popping
 type lineKey struct {
 	queue                      int32
 	expressionType, expression string
+	workQueue                  bool
+}
+
+func lineOf(r *Request) lineKey {
+	return lineKey{max(r.QueueID, -1), string(r.ExpressionType), string(r.Expression), r.WorkQueue}
+}
+
+// countRivals counts a request and the others in its line, up to a limit, and reports whether the request is the first. REQUIRES: mu.
+func (w *popper) countRivals(r *Request, limit int) (n int, isFirst bool) {
+	first, n := w.lines[lineOf(r)], 1
+	for pop := first; pop != nil && n < limit; pop = pop.next {
+		if &pop.Request != r {
+			n++
+		}
+		if pop.next == first {
+			break
+		}
+	}
+	return n, first != nil && &first.Request == r
 }
 
 // enterLine appends a pop to its line. Ordered pops stay outside, because the answer depends on their attempt ID; so do those that take nothing.
 func (w *popper) enterLine(pop *Waiting) {
 	r := &pop.Request
-	if r.Order || r.ByMessageGroup || r.Only != Take {
+	if r.Order || r.ByMessageGroup && !r.WorkQueue || r.Only != Take {
 		return
 	}
-	pop.line = lineKey{max(r.QueueID, -1), string(r.ExpressionType), string(r.Expression)}
+	pop.line = lineOf(r)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if first := w.lines[pop.line]; first != nil {

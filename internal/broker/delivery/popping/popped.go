@@ -148,6 +148,18 @@ func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 	return out, err
 }
 
+// RecordBytes estimates what AppendRecords appends. A packed record grows by the fields that it shares with others.
+func (g *Popped) RecordBytes(part int) (n int) {
+	const sharedBytes = 384
+	if g.records != nil {
+		return len(g.records[part])
+	}
+	for _, e := range g.entries[g.Parts[part].at:g.Parts[part].end] {
+		n += int(e.Size) + sharedBytes
+	}
+	return n
+}
+
 // Load reads the records of a pop from the disk, and charges their group. A missing record is left out, so that it does not block the
 // others; an ordered part then becomes void. Load needs no Tx. A loaded result must not be passed to Recycle.
 func (s *Service) Load(ctx context.Context, g *Popped) error {

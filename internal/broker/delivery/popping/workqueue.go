@@ -32,6 +32,26 @@ func workKey(offset message.QueueOffset) uint64 { return uint64(offset) + 1 }
 // because it tells the next consumer that another one may have seen the message.
 func isFirstWork(e *pop.Ended) bool { return e.Queued && e.Attempts == 0 && e.Key == workKey(e.Offset) }
 
+// maxRivals bounds among how many waiting pops the messages are divided, because each share takes an entry of the log in turn.
+const maxRivals = 8
+
+// share leaves the waiting pops of other consumers their part of the available messages, and reports whether any are left for this pop.
+// The remainder goes to the first pop of the line. REQUIRES: the popper's lock.
+func (q *attempt) share(available int) bool {
+	rivals, isFirst := q.by.countRivals(q.Request, maxRivals)
+	if q.Only != Take || rivals <= 1 {
+		return true
+	}
+	if isFirst {
+		available += rivals - 1
+	}
+	if available < rivals {
+		return false
+	}
+	q.max = min(q.max, q.got.count+available/rivals)
+	return true
+}
+
 // selectLowest selects the messages with the lowest offsets that have no lease: the waiting ones and then, by c, new ones. It stops at the
 // first message that the answer cannot take, so that no later one overtakes it.
 func (p *Pass) selectLowest(q *attempt, in *fifoQueue, s *selection, c *entry.PopFIFO) {
