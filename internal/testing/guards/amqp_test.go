@@ -46,16 +46,25 @@ type amqpConn struct {
 	*cell
 }
 
-func (c *cell) dialAMQP(as credential) (*amqptest.Conn, error) {
-	raw, err := net.DialTimeout("tcp", c.amqp, patience)
+// dialAs connects with the encryption of a credential.
+func dialAs(address string, as credential) (net.Conn, error) {
+	raw, err := net.DialTimeout("tcp", address, patience)
 	if err != nil {
 		return nil, err
 	}
 	if as.encryption != nil {
 		config := as.encryption.Clone()
-		host, _, _ := net.SplitHostPort(c.amqp) // it was dialled
+		host, _, _ := net.SplitHostPort(address) // it was dialled
 		config.ServerName = cmp.Or(config.ServerName, host)
 		raw = tls.Client(raw, config)
+	}
+	return raw, nil
+}
+
+func (c *cell) dialAMQP(as credential) (*amqptest.Conn, error) {
+	raw, err := dialAs(c.amqp, as)
+	if err != nil {
+		return nil, err
 	}
 	options := amqptest.Options{Mechanism: "EXTERNAL"}
 	if as.keyID != "" {

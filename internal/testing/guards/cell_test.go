@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/testing/stomptest"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -35,7 +36,8 @@ type cell struct {
 	handle    string // by which the way names the message: a receipt, a recall handle, a transaction's ID
 
 	transactional *kafkatest.Producer
-	holder        *amqptest.Conn // has the message, and has not settled it
+	holder        *amqptest.Conn  // has the message, and has not settled it
+	subscriber    *stomptest.Conn // likewise
 
 	answer  string
 	refusal error

@@ -54,6 +54,7 @@ type cluster struct {
 	follower string    // the address of a node that leads no shard
 	classic  string    // its address for the classic requests of the shard
 	amqp     string    // and for AMQP
+	stomp    string    // and for STOMP
 	leader   string    // of the shard
 
 	kafkaLeader, coordinator string // the Kafka addresses of the leaders of the shard and of the control shard
@@ -66,7 +67,7 @@ func startCluster(t *testing.T) *cluster {
 	w := &cluster{t: t, nodes: testcluster.Cluster{testcluster.NewNode(t), testcluster.NewNode(t), testcluster.NewNode(t)}}
 	w.certified = func(user string) *tls.Config { return issue(trusting, user, time.Hour) }
 	for i, n := range w.nodes {
-		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, Settings: map[string]string{
+		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, STOMP: true, Settings: map[string]string{
 			"data": filepath.Join(dir, strconv.Itoa(i)), "shards": "2", "durability": "async", "segment-bytes": "64MiB", "ring-bytes": "16MiB",
 			"require-authentication": "true", "initial-user": fmt.Sprintf(`{"username":%q,"password":%q}`, root.user, secret),
 			"tls-cert-file": certificate, "tls-key-file": certificate, "tls-client-ca-file": authority,
@@ -105,6 +106,7 @@ func (w *cluster) chooseAddresses() error {
 	w.kafkaLeader, w.coordinator = w.nodes[leader].KafkaAddr(), w.nodes[coordinator].KafkaAddr()
 	w.leader, w.follower, w.classic = w.nodes[leader].Addr(), w.nodes[follower].Addr(), w.servers[follower].Addresses()["shard-"+shard]
 	w.amqp = w.nodes[follower].AMQPAddr()
+	w.stomp = w.nodes[follower].STOMPAddr()
 	return w.administer("GET", "/users", nil, nil)
 }
 

@@ -2,7 +2,7 @@
 // every request that stores, reads, acknowledges or moves a message.
 //
 // The test is a matrix. The rows are the kinds of requests, each a value of the type named way. The rows are compared with the tables of
-// request codes, HTTP routes, gRPC methods, Kafka requests and AMQP methods, so a new request without a row fails the test. There is a
+// request codes, HTTP routes, gRPC methods, Kafka requests, AMQP methods and STOMP commands, so a new request without a row fails the test. There is a
 // column for each guard, and a column for each kind of credentials with which an authorized user's request must succeed. Each cell has
 // its own topic and group on a cluster of three nodes, and sends its request through a node that leads no shard. Kafka requests go to the
 // leader, as those of real Kafka clients do.

@@ -34,7 +34,7 @@ var exemptions = []exemption{
 		guard: "All but keys and rules", requests: "Backups, imports and salvage",
 		why: "They are an administrator's work, and copy messages that were accepted before.",
 	}, {
-		columns: []*column{byToken, tokenRevoked}, any: overGRPC | overKafka | overAMQP, unplayable: true, guard: "Tokens", requests: "gRPC, Kafka's protocol, AMQP",
+		columns: []*column{byToken, tokenRevoked}, any: overGRPC | overKafka | overAMQP | overSTOMP, unplayable: true, guard: "Tokens", requests: "gRPC, Kafka's protocol, AMQP, STOMP",
 		why: "Their clients have keys and certificates.",
 	}, {
 		columns: duringWait, without: waits, unplayable: true, guard: "A right that is withdrawn during a wait", requests: "Requests that do not wait for messages",

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/protocols/stomp/frame"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -49,6 +50,7 @@ const (
 	overGRPC
 	overKafka
 	overAMQP
+	overSTOMP
 	byKafkaConsumer // whose fetches name no group, so that its joins and commits are judged in their place
 	reports         // it says why a message has failed
 	routes          // it has bindings, for which the cell gets a second topic
@@ -118,7 +120,7 @@ func (w *way) tookEffect(c *cell) bool {
 }
 
 var ways = slices.Concat(classicStores(), classicReads(), classicSettles(), classicMoves(), httpMessaging(), httpShows(), httpMoves(), httpCopies(), grpcWays(), kafkaWays(),
-	routingWays(), amqpWays(), delayWays())
+	routingWays(), amqpWays(), stompWays(), delayWays())
 
 // messageActions are the actions with which a request can store, read, acknowledge or move a message.
 var messageActions = []admission.Action{
@@ -157,11 +159,14 @@ func entries(t *testing.T) map[string]bool {
 	for _, id := range amqpMethods() {
 		all[amqpEntry(id)] = true
 	}
+	for _, command := range frame.ClientCommands {
+		all[stompEntry(command)] = true
+	}
 	return all
 }
 
 func TestEveryWayHasARow(t *testing.T) {
-	all, known := entries(t), slices.Concat(noMessages, kafkaNoMessages(), amqpNoMessages())
+	all, known := entries(t), slices.Concat(noMessages, kafkaNoMessages(), amqpNoMessages(), stompNoMessages)
 	for _, w := range ways {
 		known = append(known, w.entry)
 	}

@@ -15,6 +15,9 @@ const (
 	Disconnect  = "DISCONNECT"
 )
 
+// ClientCommands lists the commands of clients.
+var ClientCommands = []string{Connect, Stomp, Send, Subscribe, Unsubscribe, Ack, Nack, Begin, Commit, Abort, Disconnect}
+
 // The commands of servers.
 const (
 	Connected = "CONNECTED"
