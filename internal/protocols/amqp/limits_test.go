@@ -58,7 +58,7 @@ func TestAFullDiskBlocksPublishersAndLosesNothing(t *testing.T) {
 	publisher.declare("q")
 	publisher.publish("", "q", "1")
 	publisher.status("q")
-	r.disk.full.Store(true)
+	r.disk.Full.Store(true)
 	testcluster.Until(t, func() error {
 		if !r.servers[0].Broker().Refusing() {
 			return errors.New("the server has not seen the full disk")
@@ -71,7 +71,7 @@ func TestAFullDiskBlocksPublishersAndLosesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, blocked.Reason, "disk-stop-use")
 	require.Equal(t, "1", consumer.drain("q"))
-	r.disk.full.Store(false)
+	r.disk.Full.Store(false)
 	_, _, err = amqptest.Await[*wire.ConnectionUnblocked](publisher.Conn, 0)
 	require.NoError(t, err)
 	for confirmed := uint64(0); confirmed < 2; {

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
@@ -27,26 +26,12 @@ type rig struct {
 	settings []map[string]string
 	servers  []*server.Server
 	errors   atomic.Int32
-	disk     disk
+	disk     *testcluster.Disk
 	ahead    atomic.Int64 // of the servers' clocks
 }
 
-// disk reports that it is empty or full.
-type disk struct {
-	vfs.FS
-	full atomic.Bool
-}
-
-func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	const total = 1 << 40
-	if d.full.Load() {
-		return vfs.DiskUsage{TotalBytes: total, UsedBytes: total / 20 * 19, AvailBytes: total / 20}, nil
-	}
-	return vfs.DiskUsage{TotalBytes: total, AvailBytes: total}, nil
-}
-
 func newRig(t testing.TB, size int, settings map[string]string) *rig {
-	r := &rig{t: t, servers: make([]*server.Server, size), disk: disk{FS: vfs.Default}}
+	r := &rig{t: t, servers: make([]*server.Server, size), disk: testcluster.NewDisk()}
 	for range size {
 		own := map[string]string{"data": t.TempDir(), "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async"}
 		maps.Copy(own, settings)
@@ -67,7 +52,7 @@ func newRig(t testing.TB, size int, settings map[string]string) *rig {
 
 func (r *rig) start(i int) {
 	r.nodes[i].Start(r.t.Context(), testcluster.Config{Settings: r.settings[i], Join: r.nodes, AMQP: true, Configure: func(o *server.Options) {
-		o.Disk = &r.disk
+		o.Disk = r.disk
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
 		o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
 	}})

@@ -130,6 +130,27 @@ func TestHeartBeats(t *testing.T) {
 	quiet.call(frame.Disconnect)
 }
 
+func TestAClientThatStallsLosesItsMemoryToOthers(t *testing.T) {
+	for name, frames := range map[string]string{
+		"in a frame":       "SEND\ndestination:q\nreceipt:1\n\n\x00SEND\ndestination:q\n\n%s",
+		"in a transaction": "BEGIN\ntransaction:t\n\n\x00SEND\ndestination:q\ntransaction:t\nreceipt:1\n\n%s\x00",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, large := newRig(t, 1, map[string]string{"request-memory-bytes": "4MiB"}), strings.Repeat("x", 1<<20)
+			stalled, other := r.dial(t), r.dial(t)
+			stalled.write(fmt.Sprintf(frames, large))
+			_, err := stalled.Next(frame.Receipt)
+			require.NoError(t, err)
+			ended := make(chan error, 1)
+			go func() { ended <- stalled.nextError() }()
+			for len(ended) == 0 { // a send may overtake the stalled frame
+				other.send("/queue/q", large)
+			}
+			require.ErrorIs(t, <-ended, io.EOF)
+		})
+	}
+}
+
 func TestKeys(t *testing.T) {
 	const user, secret = "root", "the secret of the user"
 	r := newRig(t, 1, map[string]string{"require-authentication": "true", "initial-user": fmt.Sprintf(`{"username":%q,"password":%q}`, user, secret)})

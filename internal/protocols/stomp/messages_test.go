@@ -2,9 +2,11 @@ package stomp_test
 
 import (
 	"errors"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -253,6 +255,28 @@ func TestAQueueThatIsFullOrDeleted(t *testing.T) {
 	c.expect("c d")
 }
 
+func TestASendWaitsWhileTheDiskIsFull(t *testing.T) {
+	r := newRig(t, 1, map[string]string{"disk-max-use": "80", "disk-stop-use": "90"})
+	producer, consumer := r.dial(t), r.dial(t)
+	consumer.subscribe("/queue/q")
+	r.disk.Full.Store(true)
+	testcluster.Until(t, func() error {
+		if !r.servers[0].Broker().Refusing() {
+			return errors.New("the server has not seen the full disk")
+		}
+		return nil
+	})
+	producer.write("SEND\ndestination:q\n\na\x00SEND\ndestination:q\nreceipt:b\n\nb\x00")
+	probes := make([]byte, 2)
+	_, err := io.ReadFull(producer, probes)
+	require.NoError(t, err)
+	require.Equal(t, "\n\n", string(probes))
+	r.disk.Full.Store(false)
+	_, err = producer.Next(frame.Receipt)
+	require.NoError(t, err)
+	consumer.expect("a b")
+}
+
 func TestThreeNodesThroughFollowers(t *testing.T) {
 	r := newRig(t, 3, nil)
 	var followers []conn
@@ -282,4 +306,30 @@ func TestThreeNodesThroughFollowers(t *testing.T) {
 	consumer.expect("c'")
 	producer.send("/topic/news", "d")
 	consumer.expect("d")
+}
+
+func TestADelayedExchange(t *testing.T) {
+	r := newRig(t, 1, map[string]string{"max-delay": "1h"})
+	arguments, err := wire.NewTable(wire.Field{Name: "x-delayed-type", Value: wire.StringValue("direct")})
+	require.NoError(t, err)
+	_, err = amqptest.Call[*wire.ExchangeDeclareOK](r.amqp(t), 1, &wire.ExchangeDeclare{Exchange: "later", Type: "x-delayed-message", Arguments: arguments})
+	require.NoError(t, err)
+	const to = "/exchange/later/k"
+	producer, consumer := r.dial(t), r.dial(t)
+	consumer.subscribe(to)
+	producer.send(to, "far", "x-delay", "3600000")
+	producer.send(to, "now")
+	consumer.expect("now")
+
+	began := time.Now().Truncate(time.Millisecond)
+	producer.send(to, "due", "x-delay", "50")
+	got := consumer.expect("due")[0]
+	require.GreaterOrEqual(t, time.Since(began), 50*time.Millisecond)
+	require.Equal(t, []string{to, "-50"}, []string{got["destination"], got["x-delay"]})
+
+	producer.call(frame.Begin, "transaction", "t")
+	producer.send(to, "committed", "x-delay", "1", "transaction", "t")
+	producer.call(frame.Commit, "transaction", "t")
+	consumer.expect("committed")
+	require.ErrorContains(t, producer.Call(frame.Send, "x", "destination", to, "x-delay", "3600001"), "max-delay")
 }

@@ -27,12 +27,13 @@ import (
 type rig struct {
 	nodes   testcluster.Cluster
 	servers []*server.Server
+	disk    *testcluster.Disk
 	errors  atomic.Int32
 }
 
 func newRig(t *testing.T, size int, settings map[string]string) *rig {
 	t.Parallel()
-	r, data := &rig{}, t.TempDir()
+	r, data := &rig{disk: testcluster.NewDisk()}, t.TempDir()
 	for range size {
 		r.nodes = append(r.nodes, testcluster.NewNode(t))
 	}
@@ -40,6 +41,7 @@ func newRig(t *testing.T, size int, settings map[string]string) *rig {
 		own := map[string]string{"data": filepath.Join(data, strconv.Itoa(i)), "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async"}
 		maps.Copy(own, settings)
 		n.Start(t.Context(), testcluster.Config{Settings: own, Join: r.nodes, AMQP: true, STOMP: true, Configure: func(o *server.Options) {
+			o.Disk = r.disk
 			o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
 		}})
 	}

@@ -91,7 +91,7 @@ func (c *connection) publicationOf(r *request) (*publication, error) {
 
 // replyQueue returns the queue for which /temp-queue/name stands on this connection. The connection subscribes to it under that id.
 func (c *connection) replyQueue(id string) (*queues.Queue, error) {
-	key := subscriptionKey{id: id}
+	key := subscriptionKey{id: strings.Clone(id)}
 	if s := c.subscription(key); s != nil {
 		return s.queue, nil
 	}

@@ -33,6 +33,9 @@ func (r *request) subscriptionKey() (key subscriptionKey, _ error) {
 }
 
 func (c *connection) subscribe(r *request) error {
+	for i, h := range r.Headers { // what a subscription keeps must not keep all headers in memory
+		r.Headers[i].Value = strings.Clone(h.Value)
+	}
 	d, err := r.destination()
 	if err != nil {
 		return err

@@ -68,12 +68,17 @@ func (c *connection) extend(t *transaction, r *request) error {
 			maxTransactionFrames, limit, maxTransactionSizes)
 	}
 	r.memory.Release()
+	ts.memory.Transferred()
 	if err := ts.memory.Take(c.live, frameCopies*int64(size)); err != nil {
 		return fatal("resource_error", "%v", err)
 	}
 	c.confirmWhenStored(r.receipt)
+	ts.awaitClient()
 	return nil
 }
+
+// awaitClient lets the budget end the connection of a client that leaves transactions open while others need their memory.
+func (ts *transactions) awaitClient() { ts.memory.Transfer(ts.bytes) }
 
 // confirmWhenStored sends a receipt after those of the earlier frames.
 func (c *connection) confirmWhenStored(r receipt) {
@@ -100,6 +105,8 @@ func (c *connection) transact(r *request) error {
 	if err != nil {
 		return err
 	}
+	ts.memory.Transferred()
+	defer ts.awaitClient()
 	defer ts.remove(id)
 	if r.Command == frame.Commit {
 		if err := c.commit(t); err != nil {

@@ -71,9 +71,7 @@ func (c *connection) acceptWebSocket() error {
 		return err
 	}
 	c.out.webSocket = true
-	m := &messages{out: &c.out, reader: wsutil.Reader{Source: c.input, State: ws.StateServerSide}}
-	m.reader.OnIntermediate = m.control
-	c.input = bufio.NewReader(m)
+	c.input = bufio.NewReader(newMessages(c.input, &c.out))
 	return nil
 }
 
@@ -111,6 +109,12 @@ type messages struct {
 	out       *output
 	reader    wsutil.Reader
 	inMessage bool
+}
+
+func newMessages(socket io.Reader, out *output) *messages {
+	m := &messages{out: out, reader: wsutil.Reader{Source: socket, State: ws.StateServerSide}}
+	m.reader.OnIntermediate = m.control
+	return m
 }
 
 func (m *messages) Read(b []byte) (n int, err error) {

@@ -1,16 +1,23 @@
 package stomp_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gobwas/ws"
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/testing/stomptest"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 )
 
 // socket is a WebSocket whose frames the test sees.
@@ -19,14 +26,13 @@ type socket struct {
 	t *testing.T
 }
 
-func (r *rig) upgrade(t *testing.T, address, origin string) (socket, error) {
+func upgrade(t *testing.T, raw net.Conn, address, origin string) (socket, error) {
 	u, err := url.Parse(address)
 	require.NoError(t, err)
 	d := ws.Dialer{Protocols: []string{"mqtt", "v12.stomp", "v11.stomp"}}
 	if origin != "" {
 		d.Header = ws.HandshakeHeaderHTTP(http.Header{"Origin": {origin}})
 	}
-	raw := r.open(t, 0).Conn.Conn
 	_, handshake, err := d.Upgrade(raw, u)
 	if err == nil {
 		require.Equal(t, "v12.stomp", handshake.Protocol)
@@ -48,7 +54,7 @@ func (s socket) expect(op ws.OpCode, prefix, suffix string) {
 }
 
 func (r *rig) dialSocket(t *testing.T) socket {
-	s, err := r.upgrade(t, "ws://localhost/ws", "")
+	s, err := upgrade(t, r.open(t, 0), "ws://localhost/ws", "")
 	require.NoError(t, err)
 	s.write(ws.OpText, true, "CONNECT\naccept-version:1.2\n\n\x00")
 	s.expect(ws.OpText, "CONNECTED\n", "\x00")
@@ -93,6 +99,33 @@ func TestWebSocket(t *testing.T) {
 	}
 }
 
+func TestACertificateSignsInAProgramButNoPage(t *testing.T) {
+	certificate, authority := filepath.Join(t.TempDir(), "server.pem"), filepath.Join(t.TempDir(), "authority.pem")
+	config := testenv.ClientAuthority(t, authority)(testenv.ServerCertificate(t, certificate, time.Hour), "root", time.Hour)
+	config.ServerName = "127.0.0.1"
+	r := newRig(t, 1, map[string]string{
+		"require-authentication": "true", "initial-user": `{"username":"root","password":"the secret of the user"}`,
+		"tls-cert-file": certificate, "tls-key-file": certificate, "tls-client-ca-file": authority, "tls-mode": "enforcing",
+	})
+	encrypted := func() net.Conn { return tls.Client(r.open(t, 0), config) }
+	testcluster.Until(t, func() error {
+		_, err := stomptest.NewConn(encrypted()).Connect()
+		return err
+	})
+	for _, row := range []struct{ origin, headers, answer string }{
+		{"", "", "CONNECTED\n"},
+		{"https://localhost", "", "ERROR\n"},
+		{"https://localhost", "login:root\npasscode:the secret of the user\n", "CONNECTED\n"},
+	} {
+		s, err := upgrade(t, encrypted(), "wss://localhost/ws", row.origin)
+		require.NoError(t, err)
+		s.write(ws.OpText, true, "CONNECT\n"+row.headers+"\n\x00")
+		s.expect(ws.OpText, row.answer, "\x00")
+	}
+	_, err := upgrade(t, r.open(t, 0), "ws://localhost/ws", "")
+	require.Error(t, err)
+}
+
 func TestARequestForAWebSocketMayArriveInPieces(t *testing.T) {
 	c := newRig(t, 1, nil).open(t, 0)
 	for _, b := range []byte("GET /ws HTTP/1.1\r\nHost: localhost\r\n\r\n") {
@@ -120,7 +153,7 @@ func TestOnlyOwnPagesMayConnect(t *testing.T) {
 		{"ws://localhost/ws", "null", http.StatusForbidden},
 		{"ws://localhost/ws/info", "", http.StatusNotFound},
 	} {
-		_, err := r.upgrade(t, row.address, row.origin) // the address is only the request's; the socket is the server's
+		_, err := upgrade(t, r.open(t, 0), row.address, row.origin) // the address is only the request's; the socket is the server's
 		status, isRefusal := errors.AsType[ws.StatusError](err)
 		require.True(t, err == nil || isRefusal, "%v", err)
 		require.Equal(t, row.status, int(status), row)

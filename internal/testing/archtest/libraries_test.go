@@ -18,7 +18,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft is used only by raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"test/torture", "internal/base/disk", "internal/base/pagecache", "internal/base/objectstore", "internal/tools/salvage", "internal/tools/restore", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/usecases/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		by:  []string{"test/torture", "internal/base/disk", "internal/base/pagecache", "internal/base/objectstore", "internal/tools/salvage", "internal/tools/restore", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/usecases/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/testcluster", "internal/testing/conformance", "metaqtest"},
 		why: "vfs is the interface to the disk for packages that write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store is used only by kv"},
