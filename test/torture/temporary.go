@@ -50,7 +50,7 @@ func useTemporaryQueue(a *actor) {
 		err = a.callAMQP(c, &wire.QueueBind{Exchange: f.name})
 	}
 	if err == nil && period.Sleep(a.ctx, a.upTo(2*callTime)) {
-		err = a.callAMQP(c, &wire.QueueDeclare{Passive: true})
+		err = a.callAMQP(c, &wire.QueueDeclare{Queue: e.note, Passive: true})
 	}
 	refusal, refused := errors.AsType[*wire.Error](err)
 	a.inspect(func(c *checker) { c.checkKept(e, a.now(), refused && refusal.Code == wire.NotFound) })
@@ -66,7 +66,7 @@ func useTemporaryQueue(a *actor) {
 	}
 }
 
-// consumeNewQueue also makes the name of the queue the note of an event. In later methods, an empty name stands for that queue.
+// consumeNewQueue also makes the name of the queue the note of an event. To consume or bind, an empty name stands for that queue.
 func (a *actor) consumeNewQueue(declaration *wire.QueueDeclare, e *event) (amqpConn, error) {
 	c, err := a.connectAMQP()
 	if err != nil {
