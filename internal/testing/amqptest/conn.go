@@ -129,7 +129,7 @@ func (c *Conn) Next(channel uint16, ids ...wire.MethodID) (Message, error) {
 	}
 	i := slices.IndexFunc(c.skipped, wanted)
 	for i < 0 {
-		m, err := c.read()
+		m, err := c.Receive()
 		if err != nil {
 			return Message{}, err
 		}
@@ -154,7 +154,8 @@ func (c *Conn) Next(channel uint16, ids ...wire.MethodID) (Message, error) {
 // Skipped returns the methods that have come, and that no call has asked for.
 func (c *Conn) Skipped() []Message { return c.skipped }
 
-func (c *Conn) read() (m Message, _ error) {
+// Receive reads the next method of any channel. It ignores those that were skipped, and does not answer a close.
+func (c *Conn) Receive() (m Message, _ error) {
 	f, err := c.readFrame(wire.FrameMethod)
 	if err != nil {
 		return m, err

@@ -84,6 +84,7 @@ var layers = []layerRule{
 	{path: "internal/testing/connections", layer: 9, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/guards", layer: 9, onlyBy: "nobody"},      // tests only
 	{path: "internal/testing/kafkaoracle", layer: 9, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/amqporacle", layer: 9, onlyBy: "nobody"},  // tests only
 
 	{path: "internal/base/compress", layer: 1},
 	{path: "internal/base/packed", layer: 0},
