@@ -58,7 +58,7 @@ func newGroupMembers() *cobra.Command {
 			for _, conflict := range m.Conflicts {
 				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", cli.Escape(cli.ShowNames(cmd, conflict)))
 			}
-			if m.Members[0].Protocol == admission.Kafka { // the server does not learn where such a member begins
+			if traits := admission.TraitsOf(m.Members[0].Protocol); traits.Coordinated || traits.Memberless { // the server does not learn where such a member begins
 				return nil
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", cli.Escape(m.Type), cli.Escape(m.Model), cli.Escape(m.From))

@@ -106,6 +106,13 @@ func (s *Session) Unregister(ctx context.Context, clientID, producer, consumer s
 	return cmp.Or(err, s.Release(ctx, receipts...))
 }
 
+// Leave takes the client out of a group of consumers. Unlike [Session.Unregister], it keeps the client's leases.
+func (s *Session) Leave(ctx context.Context, clientID, group string) error {
+	d := departure{ClientID: clientID, Consumer: group}
+	s.forget(d, false)
+	return callAll(ctx, s, s.departureShards(ctx, d), unregisterOp, d)
+}
+
 // departureShards lists the shards that may know a client in a group. The client may have joined through another session.
 func (s *Session) departureShards(ctx context.Context, d departure) []string {
 	h := &clients.Heartbeat{Producers: []string{d.Producer}}

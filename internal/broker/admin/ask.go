@@ -25,7 +25,7 @@ func (a *Admin) member(group, clientID string) (*clients.Client, error) {
 	switch {
 	case found == nil:
 		return nil, refusal.New(refusal.Internal, "The Consumer <%s> <%s> not online", group, clientID)
-	case found.Traits().Coordinated:
+	case isSilent(found):
 		return nil, answersNothing(group, found)
 	case found.Version < versionRelay:
 		return nil, refusal.New(refusal.Internal, "The Consumer <%s> Version <%d> too low to finish, please upgrade it to V3_1_8_SNAPSHOT", clientID, found.Version)
@@ -33,8 +33,11 @@ func (a *Admin) member(group, clientID string) (*clients.Client, error) {
 	return found, nil
 }
 
+// isSilent reports whether the client's protocol has no requests from the server.
+func isSilent(c *clients.Client) bool { return c.Traits().Coordinated || c.Traits().Memberless }
+
 func answersNothing(group string, c *clients.Client) error {
-	return refusal.New(refusal.Unsupported, "member %s of group %s is a %s consumer, which answers no questions of the server",
+	return refusal.New(refusal.Unsupported, "member %s of group %s uses %s, and answers no questions of the server",
 		c.ID, group, c.Traits().Title)
 }
 
@@ -102,7 +105,7 @@ func (a *Admin) AskOffsets(ctx context.Context, group, topic, clientID string) (
 		switch {
 		case clientID != "" && c.ID != clientID:
 			continue
-		case c.Traits().Coordinated:
+		case isSilent(c):
 			return nil, answersNothing(group, c)
 		case c.Version < versionReset:
 			return nil, refusal.New(refusal.Internal, "the client does not support this feature. version=%d", c.Version)

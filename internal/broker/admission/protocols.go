@@ -34,7 +34,8 @@ type Traits struct {
 	// ServesTools means that administrative tools use the requests of producers and consumers.
 	ServesTools bool
 
-	// Memberless means that consumers receive without joining their group.
+	// Memberless means that consumers receive without joining their group. One that joins is only listed: it gets no queues, answers no
+	// questions, and creates neither the group nor its retry topic.
 	Memberless bool
 	// Coordinated means that groups have a coordinator of the protocol's own. Fetches name no group, members answer no questions, and they
 	// cannot share a group with the members of other protocols.

@@ -19,7 +19,7 @@ type Client struct {
 	Group         string         `json:"group"`
 	ID            string         `json:"id"`
 	Address       string         `json:"address"`
-	Protocol      string         `json:"protocol,omitempty" doc:"remoting, which is the classic protocol, or grpc."`
+	Protocol      string         `json:"protocol,omitempty" doc:"Such as remoting, which is the classic protocol, grpc, kafka, amqp or stomp."`
 	Language      string         `json:"language"`
 	Version       string         `json:"version"`
 	User          string         `json:"user,omitempty" doc:"Who has signed its last heartbeat. Known unless require-authentication is false."`

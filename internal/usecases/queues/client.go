@@ -25,6 +25,7 @@ type Client struct {
 	caller     *broker.Caller
 	host       string
 	connection string
+	membership membership
 
 	mu       sync.Mutex        // guards the following
 	consumer *gateway.Session  // renews the leases; nil until the client receives
@@ -41,6 +42,7 @@ func (c *Client) Close(ctx context.Context) {
 	for topic := range c.claims {
 		c.unclaim(ctx, topic)
 	}
+	c.membership.end()
 	if c.consumer != nil {
 		c.consumer.Close()
 	}

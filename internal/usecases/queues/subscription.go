@@ -53,6 +53,7 @@ func (c *Client) Subscribe(ctx context.Context, q *Queue, consumer Consumer) (*S
 	sub := &Subscription{client: c, queue: q, serial: serial, end: end, changed: make(chan struct{}, 1)}
 	sub.turns.needed = q.hasTurns() || consumer.Priority != 0
 	c.s.subscriptions.add(sub)
+	c.countConsumer(q.Topic, 1)
 	c.s.subscriptions.endOthers(q.Topic, c.s)
 	return sub, ctx, nil
 }
@@ -92,6 +93,7 @@ func (sub *Subscription) Close(ctx context.Context) {
 	sub.end(nil)
 	sub.turns.stop()
 	sub.client.s.subscriptions.remove(sub)
+	sub.client.countConsumer(sub.queue.Topic, -1)
 	sub.client.s.release(ctx, sub.serial)
 }
 

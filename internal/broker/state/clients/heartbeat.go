@@ -100,6 +100,9 @@ func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err erro
 	if t.store.Shard.ReadOnly() { // a later heartbeat makes them
 		return changed, nil, err
 	}
+	if c.Traits().Memberless { // a late heartbeat must not make the group of a deleted queue again
+		return changed, nil, err
+	}
 	for _, n := range h.Consumers {
 		if g := t.store.GroupOf([]byte(n.Group)); g == nil || g.Expires() && !c.Traits().Coordinated || t.needsRetryTopic(n) {
 			needs = append(needs, n.Group)

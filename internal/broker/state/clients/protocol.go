@@ -5,14 +5,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// CheckProtocol keeps Kafka's consumers and RocketMQ's out of each other's groups, because neither would leave queues to the other.
+// CheckProtocol keeps Kafka's consumers and all others out of each other's groups, because neither would leave queues to the other.
 func (t *Table) CheckProtocol(group, protocol string) error {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for member := range t.groups[group] {
 		if traits := member.Traits(); traits.Coordinated != admission.TraitsOf(protocol).Coordinated {
 			theirs := "RocketMQ"
-			if traits.Coordinated {
+			if traits.Coordinated || traits.Memberless {
 				theirs = traits.Title
 			}
 			return refusal.New(refusal.Conflict, "group %s has members that use %s's protocol, and a group uses one protocol at a time: stop them, or use another group", group, theirs)

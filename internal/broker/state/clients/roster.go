@@ -84,7 +84,7 @@ func (r *roster) add(c *Client, n *Consumer) {
 	if n.subgroup != "" {
 		link(r.subgroups, n.subgroup, c)
 	}
-	if c.Traits().PopsOnly {
+	if c.Traits().PopsOnly || c.Traits().Memberless {
 		return
 	}
 	put(&r.classic, c)

@@ -156,7 +156,7 @@ func (t *Table) Partners(group string, c *Client) (ids []string) {
 	}
 	for _, m := range t.Members(group) {
 		switch {
-		case m.Client.Traits().PopsOnly:
+		case m.Client.Traits().PopsOnly, m.Client.Traits().Memberless:
 		case own.Name != group && m.Consumer.subgroup != own.Name:
 		case own.Consumer != nil && own.Consumer.subgroup != "" && m.Consumer.subgroup == "": // it would not read its share
 		default:
