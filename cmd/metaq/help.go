@@ -18,7 +18,7 @@ import (
 // tasks are the headings of the top help, with their commands.
 var tasks = []struct{ title, commands string }{
 	{"Start:", "demo help server"},
-	{"Work with messages:", "dead-letter group message offset route timer topic txn"},
+	{"Work with messages:", "dead-letter group message offset queue route timer topic txn"},
 	{"Operate:", "alarm archive backup breaker cluster doctor health limit"},
 	{"Sign in and manage access:", "access audit context login logout"},
 	{"Request and approve topics and groups:", "application apply approve environment"},

@@ -112,6 +112,11 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "route graph", rules: "Cluster:*=get"},
 	{line: "route explain T", rules: "Cluster:*=get"},
 
+	{line: "queue list", rules: "Topic:*=get Group:*=get"},
+	{line: "queue show Q", rules: "Topic:Q=get Group:Q=get", fails: "no queue 'Q'"},
+	{line: "queue purge Q --yes", rules: "Topic:Q=update Group:Q=update", fails: "no queue 'Q'"},
+	{line: "queue delete Q --yes", rules: "Topic:Q=delete", fails: "no queue 'Q'"},
+
 	{line: "bench produce -t T --count 5", rules: "Topic:T=pub"},
 	{line: "bench consume -t T --to-end", rules: "Topic:T=sub Group:metaq-bench=sub"},
 	{line: "bench consume -t T --to-end --pop", rules: "Topic:T=sub Group:metaq-bench*=sub,delete"},
@@ -127,7 +132,7 @@ var commandRights = []struct{ line, rules, fails string }{
 }
 
 func TestEachCommandOnTopicsAndGroupsHasItsRightsListed(t *testing.T) {
-	groups := strings.Fields("message export topic group offset dead-letter timer txn limit breaker route")
+	groups := strings.Fields("message export topic group offset dead-letter timer txn limit breaker route queue")
 	walk(newRoot(io.Discard, io.Discard), func(c *cobra.Command) {
 		path := strings.TrimPrefix(c.CommandPath(), "metaq ")
 		if c.Flags().Lookup("server") != nil && slices.Contains(groups, strings.Fields(path)[0]) {

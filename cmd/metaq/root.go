@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/kubernetescmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/limitcmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/queuecmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/routecmd"
 )
 
@@ -71,6 +72,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newMessage(),
 		newOffset(),
 		newOutbox(),
+		queuecmd.New(),
 		routecmd.New(),
 		newServer(),
 		newSizing(),

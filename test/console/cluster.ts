@@ -47,14 +47,20 @@ export async function killAll(): Promise<void> {
   for (const child of [...children].reverse()) await kill(child, "SIGKILL");
 }
 
-/** The port for Kafka's clients is so much higher than a node's own. */
+/** The ports for Kafka's and RabbitMQ's clients are so much higher than a node's own. */
 const kafkaOffset = 3;
+const amqpOffset = 6;
+
+function above(node: string, offset: number): string {
+  const [host, port] = node.split(":");
+  return `${host}:${Number(port) + offset}`;
+}
 
 /** Finds free ports for three nodes below the ephemeral range, so that no connection takes the port of a node that is down. */
 async function freeAddresses(): Promise<string[]> {
   const first = randomInt(20_000, 30_000);
   const ports = [first, first + 1, first + 2];
-  for (const port of ports.flatMap((own) => [own, own + kafkaOffset])) {
+  for (const port of ports.flatMap((own) => [own, own + kafkaOffset, own + amqpOffset])) {
     const probe = createServer();
     await once(probe.listen(port, "127.0.0.1"), "listening");
     await once(probe.close(), "close");
@@ -82,8 +88,11 @@ export class Cluster {
   }
 
   kafkaAddress(node: string): string {
-    const [host, port] = node.split(":");
-    return `${host}:${Number(port) + kafkaOffset}`;
+    return above(node, kafkaOffset);
+  }
+
+  amqpAddress(node: string): string {
+    return above(node, amqpOffset);
   }
 
   dataFolder(node: string): string {
@@ -96,7 +105,7 @@ export class Cluster {
     for (const [i, node] of this.nodes.entries()) {
       if (this.running.has(node)) continue;
       const own = [`data=${this.dataFolder(node)}`, `broker-port=${node.split(":")[1]}`, `zone=zone-${"abc"[i]}`];
-      own.push(`kafka-port=${this.kafkaAddress(node).split(":")[1]}`);
+      own.push(`kafka-port=${this.kafkaAddress(node).split(":")[1]}`, `amqp-port=${this.amqpAddress(node).split(":")[1]}`);
       const flags = [...own, ...settings].map((setting) => `--set=${setting}`);
       this.running.set(node, run(`metaq-${i + 1}`, metaq, "server", "--join", this.nodes.join(), ...flags));
     }

@@ -37,7 +37,8 @@ var (
 
 // pressOrder puts actions that take other buttons away behind those buttons. Other actions have the rank 0.
 var pressOrder = map[string]int{
-	"take": -2, "release": -2, "skip": -1, "reset": 1, "transfer": 1, "end": 2, "revoke": 2, "routing/bindings/{name}/remove": 2, "purge": 3, "delete": 3, "remove": 4,
+	"take": -2, "release": -2, "skip": -1, "reset": 1, "transfer": 1, "end": 2, "revoke": 2, "routing/bindings/{name}/remove": 2,
+	"queues/{name}/purge": 1, "queues/{name}/delete": 2, "purge": 3, "delete": 3, "remove": 4,
 }
 
 // button is a link or a button, and the page that has it.

@@ -28,6 +28,7 @@ var (
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
 		"purge": "Purge", "discard pending": "Discard what is pending", "claim archive": "Claim the objects", "disown archive": "Disown the objects",
 		"recover archive": "Recover the objects", "consent": "Agree", "delete with its topic": "Delete with its topic", "delete with its queue": "Delete with its queue",
+		"delete queue": "Delete queue",
 		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
 	changeKinds = map[string]kit.Phrase{

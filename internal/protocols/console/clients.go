@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
@@ -67,7 +68,11 @@ func (v *view) addClients(t *ui.Table, list []manage.Client) {
 		if c.User != "" {
 			address.Note = strings.TrimSuffix(c.User+" · "+c.Key, " · ")
 		}
-		t.Add(id, group, address, kit.Text(c.Language+" "+clients.WithProtocol(c.Version, c.Protocol)), kit.Text(strings.Join(wishes, ", ")))
+		version := c.Language + " " + clients.WithProtocol(c.Version, c.Protocol)
+		if traits := admission.TraitsOf(c.Protocol); traits.Memberless { // the server has joined for it, and names no library
+			version = traits.Title
+		}
+		t.Add(id, group, address, kit.Text(version), kit.Text(strings.Join(wishes, ", ")))
 	}
 }
 
@@ -85,6 +90,10 @@ func (v *view) consumer() (*ui.Page, error) {
 	p.Add(v.missing(g.Missing), v.stuckMessagesBlock(&g, id))
 	if g.Kafka {
 		return v.kafkaMember(p, &g, id), nil
+	}
+	if slices.ContainsFunc(g.Clients, func(c manage.Client) bool { return c.ID == id && admission.TraitsOf(c.Protocol).Memberless }) {
+		p.Tabs = nil
+		return p.Add(v.queueNotice(g.Name), v.Note("This client does not report its state or its threads. The page of the queue lists its consumers.")), nil
 	}
 	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
 	switch {

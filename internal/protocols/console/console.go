@@ -31,6 +31,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/signon"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
@@ -56,6 +57,7 @@ type Options struct {
 	DeadLetters *deadletters.Service
 	Messaging   *messaging.Service
 	Routing     *routing.Service
+	Queues      *queues.Service
 	Access      *access.Service
 	Approval    *approval.Service
 	Alarms      *alarm.Service

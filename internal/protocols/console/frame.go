@@ -56,7 +56,7 @@ func (v *view) menu() []ui.Section {
 		{Links: []ui.Link{overview, v.entry("Alarms", "alarms")}},
 		{Title: v.T("Messaging"), Links: []ui.Link{
 			v.entry("Topics", "topics"), v.entry("Groups", "groups"), v.entry("Messages", "messages"), v.entry("Dead letters", "dead-letters"),
-			v.entry("Delayed messages", "delayed"), v.entry("Transactions", "transactions"), v.entry("Routing", "routing"),
+			v.entry("Delayed messages", "delayed"), v.entry("Transactions", "transactions"), v.entry("Routing", "routing"), v.entry("AMQP queues", "queues"),
 		}},
 		{Title: v.T("Cluster"), Links: []ui.Link{
 			v.entry("Clients", "clients"), v.entry("Nodes", "nodes"), v.entry("Storage", "storage"), v.entry("Limits", "limits"), v.entry("Settings", "settings"),

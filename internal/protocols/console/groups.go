@@ -91,7 +91,7 @@ func (v *view) group() (*ui.Page, error) {
 	}
 	config = append(config, v.Properties(g.Config.Attributes)...)
 	notice, breaker := v.breaker(g.Name)
-	return p.Add(v.missing(g.Missing), v.groupAlarms(g.Name), notice, v.lagCause(&g), v.ineffectiveSettings(&g), v.stuckMessagesBlock(&g, ""), v.groupTiles(&g),
+	return p.Add(v.missing(g.Missing), v.queueNotice(g.Name), v.groupAlarms(g.Name), notice, v.lagCause(&g), v.ineffectiveSettings(&g), v.stuckMessagesBlock(&g, ""), v.groupTiles(&g),
 		v.broadcastCard(&g), v.queuesCard(&g), v.Card("Members", v.members(&g)), breaker, v.configuration("group", g.Name, config)), nil
 }
 

@@ -80,6 +80,7 @@ func (b *browser) furnishMessaging() {
 	b.act("branches/broker-a/1:bb:/rollback")
 	if b.kafkaAddr != "" {
 		b.openKafkaTransaction(markup, "branches")
+		b.furnishQueues()
 	}
 	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "stuck", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "subject", markup, "reason", markup, "hours", "1")
@@ -92,7 +93,7 @@ func (b *browser) furnishMessaging() {
 	b.await("transactions", "1 connected")
 }
 
-// startWithKafka is start for a server with Kafka's port, which package metaqtest does not open.
+// startWithKafka is start for a server with the ports of Kafka and AMQP, which package metaqtest does not open.
 func startWithKafka(t *testing.T) *browser {
 	folder := t.TempDir() // first, so that it outlasts the node
 	node := testcluster.NewNode(t)
@@ -101,10 +102,10 @@ func startWithKafka(t *testing.T) *browser {
 			"data": folder, "segment-bytes": "16MiB", "durability": "async", "disk-stop-use": "100", "disk-max-use": "100",
 			"sample-interval": "100ms", "alarm-allow": "127.0.0.1",
 		},
-		Kafka: true, Configure: func(o *server.Options) { o.Log = slog.New(slog.DiscardHandler) },
+		Kafka: true, AMQP: true, Configure: func(o *server.Options) { o.Log = slog.New(slog.DiscardHandler) },
 	})
 	node.WaitOpen()
-	return (&browser{TB: t, addr: node.Addr(), kafkaAddr: node.KafkaAddr()}).another()
+	return (&browser{TB: t, addr: node.Addr(), kafkaAddr: node.KafkaAddr(), amqpAddr: node.AMQPAddr()}).another()
 }
 
 // openKafkaTransaction leaves a transaction open with one record.

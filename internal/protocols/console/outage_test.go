@@ -40,6 +40,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/forwarder"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -67,12 +68,13 @@ func startWithout(t *testing.T, down string) *browser {
 	transactions := kafkatxn.New(router, kafkatxn.Options{Histories: func() map[string]int64 { return nil }})
 	running.Go(func() { transactions.Run(t.Context()) })
 	var api *httpapi.API
+	gate := gateway.New(gateway.Options{Router: router})
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) },
 		Manage:   m, Browse: messages, DeadLetters: deadletters.New(router, m, messages),
 		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m, transactions),
 		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
-		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m, messages),
+		Messaging: messaging.New(gate, m, messages),
 		Approval:  approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
 		Limits: &limiting.Service{Catalog: b, Manage: m}, Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		Settings: func() []console.Setting { return nil },
@@ -81,6 +83,7 @@ func startWithout(t *testing.T, down string) *browser {
 	o.Routing = routing.New(routing.Options{
 		Router: router, Manage: m, Browse: messages, Graph: bindings, Forwarder: forwarder.New(router, bindings, forwarder.Options{}), Samples: o.Samples,
 	})
+	o.Queues = queues.New(queues.Options{Router: router, Gateway: gate, Manage: m, Routing: o.Routing, Graph: bindings, Log: o.Log})
 	api = httpapi.New(httpapi.Options{
 		Router: router, Manage: m, Console: console.New(o),
 		Archival: o.Archival, Browse: o.Browse, DeadLetters: o.DeadLetters, Deferred: o.Deferred, Imports: o.Imports, Topology: o.Topology,

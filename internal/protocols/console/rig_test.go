@@ -31,7 +31,7 @@ type browser struct {
 	http   *http.Client
 	header http.Header
 
-	kafkaAddr string // empty unless startWithKafka has made the server
+	kafkaAddr, amqpAddr string // empty unless startWithKafka has made the server
 }
 
 type answer struct {
@@ -51,7 +51,7 @@ func start(t testing.TB, options ...metaqtest.Option) *browser {
 
 func (b *browser) another() *browser {
 	jar, _ := cookiejar.New(nil)
-	other := &browser{b.TB, b.server, b.addr, &http.Client{Jar: jar, Transport: &http.Transport{}}, http.Header{}, b.kafkaAddr}
+	other := &browser{b.TB, b.server, b.addr, &http.Client{Jar: jar, Transport: &http.Transport{}}, http.Header{}, b.kafkaAddr, b.amqpAddr}
 	b.Cleanup(other.http.CloseIdleConnections)
 	return other
 }

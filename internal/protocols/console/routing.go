@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
@@ -44,7 +45,29 @@ func (v *view) isRouted(topic string) bool {
 
 func bindingAt(name string) string { return at("routing", "bindings", name) }
 
-func nodeLink(n graph.Node) ui.Cell { return kit.Text(shownNode(n)).To(routingOf(n)) }
+// declaredAs returns the name by which AMQP's clients know a topic or an exchange, and a remark on its virtual host. Both are empty if the
+// stored name says as much.
+func (v *view) declaredAs(n graph.Node) (name, remark string) {
+	var host string
+	var differs bool
+	if stored, isExchange := n.Exchange(); isExchange {
+		host, name, differs = queues.DeclaredExchange(stored)
+	} else if q := v.Queues.OfTopic(stored); q != nil {
+		host, name, differs = q.Host, q.Name, q.Name != shownNode(n)
+	}
+	if !differs {
+		return "", ""
+	}
+	return name, v.T("vhost %s", host)
+}
+
+// nodeCell links to the ways through a node, under its declared name if it has one.
+func (v *view) nodeCell(n graph.Node, stored string) ui.Cell {
+	name, remark := v.declaredAs(n)
+	return kit.Text(cmp.Or(name, stored)).To(routingOf(n)).WithNote(remark)
+}
+
+func (v *view) nodeLink(n graph.Node) ui.Cell { return v.nodeCell(n, shownNode(n)) }
 
 func (v *view) routingPage(tab kit.Phrase) *ui.Page {
 	p := v.LivePage("Routing", "Bindings copy messages from topics and exchanges to others.")
@@ -106,7 +129,7 @@ func (v *view) bindings() (*ui.Page, error) {
 		if b.From.IsTopic() {
 			lag = kit.Number(b.Lag)
 		}
-		t.Add(kit.Text(b.Name).To(bindingAt(b.Name)).WithNote(ui.Clip(previewBytes, b.Filter.String())), nodeLink(b.From), nodeLink(b.To), v.bindingState(b),
+		t.Add(kit.Text(b.Name).To(bindingAt(b.Name)).WithNote(ui.Clip(previewBytes, b.Filter.String())), v.nodeLink(b.From), v.nodeLink(b.To), v.bindingState(b),
 			kit.Figure(kit.Rate(b.Rate)), lag, v.bindingLetters(b))
 	}
 	form := v.Filters(v.Field("Name", "q", ""), v.Field("Topic, or exchange:NAME", "of", ""))
@@ -137,7 +160,7 @@ func (v *view) binding() (*ui.Page, error) {
 		p.Add(ui.Notice{Tone: bindingTones[b.State], Title: v.T(bindingStates[b.State]), Text: names.ShownInText(b.Problem)})
 	}
 	facts := ui.Facts{
-		v.Fact("State", v.bindingState(&b)), v.Fact("Source", nodeLink(b.From)), v.Fact("Destination", nodeLink(b.To)),
+		v.Fact("State", v.bindingState(&b)), v.Fact("Source", v.nodeLink(b.From)), v.Fact("Destination", v.nodeLink(b.To)),
 		v.Fact("Filter", kit.Mono(b.Filter.String())), v.Fact("Acts with the rights of", kit.Text(b.Creator)), v.Fact("Created", v.When(b.Created)),
 		v.Fact("Copies", kit.Figure(kit.Rate(b.Rate))), v.Fact("Dead letters", v.bindingLetters(&b)),
 	}
@@ -174,7 +197,7 @@ func (v *view) exchanges() (*ui.Page, error) {
 	t.Empty = v.Empty("There are no exchanges. A binding between two topics needs none.", "metaq route exchange create events --type topic")
 	for _, e := range list.Items {
 		address := at("routing", "exchanges", e.Name)
-		t.Add(kit.Text(e.Name).To(routingOf(graph.ExchangeNode(e.Name))), kit.Text(v.exchangeType(e.Type, e.Delayed)), kit.Number(e.Bindings), kit.Text(e.Alternate),
+		t.Add(v.nodeCell(graph.ExchangeNode(e.Name), e.Name), kit.Text(v.exchangeType(e.Type, e.Delayed)), kit.Number(e.Bindings), kit.Text(e.Alternate),
 			kit.Buttons(v.button(admission.Change, "", "Edit", address+"/edit"), v.button(admission.Delete, ui.Bad, "Delete", address+"/delete")))
 	}
 	return v.routingPage("Exchanges").Add(kit.Panel(v.Continued(t, list.Next, list.Total))), nil
@@ -204,7 +227,7 @@ func (v *view) explainRouting() (*ui.Page, error) {
 	t := v.Table("Source", "Topic", "Bindings", "Problem")
 	t.Empty = v.Empty("No binding leads this message to a topic.", "metaq route explain")
 	for _, way := range kit.Paged(v.Kit, t, "page", kit.PageRows, a.Copies) {
-		t.Add(nodeLink(way.From), topicLink(way.Topic), kit.Text(strings.Join(way.Bindings, " → ")).To(bindingAt(way.Bindings[len(way.Bindings)-1])), kit.Prose(way.Problem))
+		t.Add(v.nodeLink(way.From), topicLink(way.Topic), kit.Text(strings.Join(way.Bindings, " → ")).To(bindingAt(way.Bindings[len(way.Bindings)-1])), kit.Prose(way.Problem))
 	}
 	card := v.Card("Copies", t)
 	if q.Message != nil {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -119,10 +120,23 @@ func (v *view) drawPicture(p *routing.Picture, fans []*fan) *ui.Graph {
 }
 
 func (v *view) nodeBox(n *routing.Node) ui.Box {
+	box := ui.Box{Title: shownNode(n.Name), Text: kit.Rate(n.Rate), URL: at("topics", string(n.Name)), Shape: ui.Square}
+	declared, remark := v.declaredAs(n.Name)
 	if name, ok := n.Name.Exchange(); ok {
-		return ui.Box{Title: name, Text: v.exchangeType(n.Type, n.Delayed), URL: routingOf(n.Name), Shape: ui.Round}
+		box = ui.Box{Title: name, Text: v.exchangeType(n.Type, false), URL: routingOf(n.Name), Shape: ui.Round}
+		if n.Delayed { // the whole name of the type would not fit
+			box.Text = v.T("%s, delayed", string(n.Type))
+		} else if declared != "" {
+			box.Text = string(n.Type)
+		}
 	}
-	return ui.Box{Title: shownNode(n.Name), Text: kit.Rate(n.Rate), URL: at("topics", string(n.Name)), Shape: ui.Square}
+	if declared != "" {
+		box.Title, box.Hint = declared, box.Title+", "+remark
+		if !n.Delayed {
+			box.Text += " · " + remark
+		}
+	}
+	return box
 }
 
 func (v *view) rateAndLag(rate float64, lag int64) string {
@@ -131,6 +145,9 @@ func (v *view) rateAndLag(rate float64, lag int64) string {
 
 func (v *view) bindingBox(b *routing.Binding) ui.Box {
 	box := ui.Box{Title: b.Name, Text: kit.Rate(b.Rate), Hint: strings.TrimSpace(b.Filter.String() + "\n" + b.Problem), URL: bindingAt(b.Name), Shape: ui.Bare}
+	if b.Declared { // its name tells nothing
+		box.Title, box.Hint = cmp.Or(b.Filter.Key, b.Filter.Pattern, b.Filter.String(), v.T("Binding")), strings.TrimSpace(b.Name+"\n"+b.Problem)
+	}
 	if b.State != routing.Active {
 		box.Text, box.Tone = v.T(bindingStates[b.State]), bindingTones[b.State]
 	}

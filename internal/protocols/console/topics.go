@@ -113,7 +113,7 @@ func (v *view) topic() (*ui.Page, error) {
 	}, v.topicFacts(&t)...)
 	bytes := v.tile("Size", history.TopicBytes, t.Name, float64(t.Bytes), kit.Size)
 	bytes.Value = storedSize(t.Size)
-	p.Add(v.missing(t.Missing), v.resizeNotice(t.Resize)).Add(v.sendWarnings(t.Warnings)...).Add(
+	p.Add(v.missing(t.Missing), v.queueNotice(t.Name), v.resizeNotice(t.Resize)).Add(v.sendWarnings(t.Warnings)...).Add(
 		ui.Tiles{
 			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, kit.Rate),
 			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, kit.Rate),

@@ -140,7 +140,7 @@ func TestEveryRouteTakesNamesWithDots(t *testing.T) {
 }
 
 // withoutNames are routes whose schema only seems to name a topic or group, or that other tests cover.
-var withoutNames = []string{"GET /clients", "POST /exchanges", "PUT /environment"}
+var withoutNames = []string{"GET /clients", "GET /queues", "POST /exchanges", "PUT /environment"}
 
 func TestAMissingTopicOrGroupGetsTheNearestName(t *testing.T) {
 	r := start(t)

@@ -16,6 +16,7 @@ func (a *API) register(r routes) {
 	a.resendRoutes(r)
 	a.pendingRoutes(r)
 	a.routingRoutes(r)
+	a.queueRoutes(r)
 	a.accessRoutes(r)
 	a.approvalRoutes(r)
 	a.alarmRoutes(r)

@@ -73,6 +73,12 @@ var routeRules = map[string]routeRule{
 	"GET /routing":                       {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /routing/explain":              {action: admission.View, resource: admission.Cluster},
 
+	// Declared queues. The use cases know their topics and groups.
+	"GET /queues":                {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /queues/{queue}":        {action: admission.View, resource: admission.Group, repeatable: true},
+	"POST /queues/{queue}/purge": {action: admission.ChangeOffsets, resource: admission.Group},
+	"DELETE /queues/{queue}":     {action: admission.Delete, resource: admission.Topic},
+
 	// Clients and transactions.
 	"GET /clients":                                   {action: admission.View, resource: admission.Client, repeatable: true},
 	"GET /transactions":                              {action: admission.View, resource: admission.Producer, repeatable: true},

@@ -2,6 +2,7 @@ package stomp_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -10,10 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/protocols/stomp/frame"
 	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
 func TestDestinations(t *testing.T) {
@@ -332,4 +337,31 @@ func TestADelayedExchange(t *testing.T) {
 	producer.call(frame.Commit, "transaction", "t")
 	consumer.expect("committed")
 	require.ErrorContains(t, producer.Call(frame.Send, "x", "destination", to, "x-delay", "3600001"), "max-delay")
+}
+
+func TestASubscriberIsAConsumerOfItsQueueAndAMemberOfItsGroup(t *testing.T) {
+	r := newRig(t, 1, nil)
+	api := &apiclient.Client{Address: r.nodes[0].Addr()}
+	awaitMembers := func(n int) {
+		testcluster.Until(t, func() error {
+			var g manage.Group
+			require.NoError(t, api.Do(t.Context(), "GET", "/groups/work", nil, &g))
+			if g.Members != n {
+				return fmt.Errorf("the group has %d members", g.Members)
+			}
+			return nil
+		})
+	}
+	c := r.dial(t)
+	c.send("/queue/work", "a b c")
+	c.subscribe("/queue/work", "ack", "client-individual", "prefetch-count", "1")
+	c.expect("a")
+	var q queues.Description
+	require.NoError(t, api.Do(t.Context(), "GET", "/queues/work", nil, &q))
+	require.Equal(t, []int64{2, 1}, []int64{q.Ready, q.Unacknowledged})
+	require.Len(t, q.Clients, 1)
+	require.Equal(t, admission.STOMP, q.Clients[0].Protocol)
+	awaitMembers(1)
+	c.call(frame.Unsubscribe, "id", "/queue/work")
+	awaitMembers(0)
 }

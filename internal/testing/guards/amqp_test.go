@@ -381,8 +381,32 @@ func amqpDeclarations() []*way {
 	}
 }
 
+// queueRoutes are an operator's ways to drop the messages of a queue.
+func queueRoutes() []*way {
+	fresh := func(c *cell) string { return c.name + "-new" }
+	declare := func(c *cell) { c.must("", c.askOverAMQP(root, durable(fresh(c)))) }
+	return []*way{
+		route("POST /queues/{queue}/purge", moves|namesGroup, update, queued, nil).with("", func(c *cell) bool { return c.ready() == 0 }),
+		route("DELETE /queues/{queue}", declares|namesGroup, updateAndRemove, queued, nil).with("of an existing topic", func(c *cell) bool { return !c.hasQueue(c.name) }),
+		{
+			entry: "HTTP DELETE /queues/{queue}", traits: declares, needs: remove, effect: func(c *cell) bool { return !c.hasQueue(fresh(c)) },
+			prepare: func(c *cell) {
+				if c.column != drained { // a shard with topics of its own cannot be removed
+					declare(c)
+				}
+			},
+			act: func(c *cell) (string, error) {
+				if c.column == drained {
+					declare(c)
+				}
+				return c.request(c.api(c.as), "DELETE", "/queues/"+fresh(c), nil)
+			},
+		},
+	}
+}
+
 func amqpWays() []*way {
-	return slices.Concat(amqpStores(), amqpReads(), amqpSettles(), amqpDeclarations(), []*way{
+	return slices.Concat(queueRoutes(), amqpStores(), amqpReads(), amqpSettles(), amqpDeclarations(), []*way{
 		deadLettering("to the default exchange", 0, func(*cell) string { return "" }),
 		deadLettering("to an exchange", namesExchange|publishes, func(c *cell) string { return c.name }),
 	})

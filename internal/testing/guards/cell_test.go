@@ -67,7 +67,7 @@ func (c *cell) set(method, path string, in, out any) {
 // fill puts the cell's names into a path of the HTTP API.
 func (c *cell) fill(path string) string {
 	return strings.NewReplacer("{topic}", c.name, "{group}", c.name, "{id}", c.name, "{xid}", c.xid(), "{client}", c.name, "{shard}", shard,
-		"{position}", fmt.Sprint(c.stored.Position), "{cluster}", "other", "{binding}", c.name).Replace(path)
+		"{position}", fmt.Sprint(c.stored.Position), "{cluster}", "other", "{binding}", c.name, "{queue}", c.name).Replace(path)
 }
 
 // request calls the HTTP API, and returns the text of the answer.

@@ -83,6 +83,7 @@ var (
 	update             = right{"update", admission.Operator, []string{"Update"}, nil}
 	remove             = right{"remove", admission.Operator, []string{"Delete"}, nil}
 	subscribeAndRemove = right{"subscribe-remove", admission.Operator, []string{"Sub", "Delete"}, nil}
+	updateAndRemove    = right{"update-remove", admission.Operator, []string{"Update", "Delete"}, nil}
 	inspectAndUpdate   = right{"get-update", admission.Operator, []string{"Get", "Update"}, nil}
 	updateAll          = right{"update-all", admission.Operator, []string{"Update"}, []admission.Rule{allow("Topic:*", "Update")}}
 	operate            = right{"operate", admission.Operator, []string{"Get"}, []admission.Rule{allow("Cluster:*", "Update")}}

@@ -30,12 +30,13 @@ const (
 // Binding describes a binding.
 type Binding struct {
 	graph.Definition
-	State   State     `json:"state" enum:"active,starting,waiting,paused,stopped,awaiting-consent"`
-	Problem string    `json:"problem,omitempty" doc:"Why it is stopped, or what it waits for."`
-	Paused  bool      `json:"paused,omitempty"`
-	Creator string    `json:"creator,omitempty" doc:"The user with whose rights it acts."`
-	Created time.Time `json:"created"`
-	Since   time.Time `json:"since,omitzero" doc:"From when it copies, if that is before its creation. A time in 1970 stands for earliest."`
+	State    State     `json:"state" enum:"active,starting,waiting,paused,stopped,awaiting-consent"`
+	Problem  string    `json:"problem,omitempty" doc:"Why it is stopped, or what it waits for."`
+	Paused   bool      `json:"paused,omitempty"`
+	Declared bool      `json:"declared,omitempty" doc:"A client has made it. Its name is a hash."`
+	Creator  string    `json:"creator,omitempty" doc:"The user with whose rights it acts."`
+	Created  time.Time `json:"created"`
+	Since    time.Time `json:"since,omitzero" doc:"From when it copies, if that is before its creation. A time in 1970 stands for earliest."`
 
 	Rate            float64  `json:"rate" doc:"Copies a second, in the last sample."`
 	Lag             int64    `json:"lag" doc:"Messages of its topic that it has not looked at, or whose copies wait."`
@@ -58,7 +59,7 @@ type BindingQuery struct {
 func (s *Service) describe(row *graph.Row) Binding {
 	figures := s.opts.Samples.Latest().Binding(row.Name)
 	b := Binding{
-		Definition: row.Definition, State: Active, Paused: row.Paused, Creator: row.Creator.User, Created: manage.TimeFromMillis(row.Created),
+		Definition: row.Definition, State: Active, Paused: row.Paused, Declared: row.Declared, Creator: row.Creator.User, Created: manage.TimeFromMillis(row.Created),
 		Since: manage.TimeFromMillis(row.Since), Rate: figures.Rate, DeadLetters: figures.DeadLetters, DeadLetterGroup: letters.BindingGroup(row.Name),
 	}
 	switch {
@@ -139,14 +140,25 @@ func (s *Service) Bindings(ctx context.Context, c *broker.Caller, q BindingQuery
 	all := slices.DeleteFunc(s.graph().Bindings(of.From), func(b *graph.Binding) bool {
 		return part != "" && !strings.Contains(strings.ToLower(b.Name), part) || s.isOrphan(b)
 	})
-	slices.SortFunc(all, func(a, b *graph.Binding) int { return strings.Compare(a.Name, b.Name) })
-	rows := manage.ConvertPage(manage.PageOf(all, q.Paging, func(b *graph.Binding) string { return b.Name }), func(b *graph.Binding) *graph.Row { return &b.Row })
+	rows := pageOfRows(all, q.Paging)
 	page.Next, page.Total = rows.Next, rows.Total
 	if q.Definitions {
 		return manage.ConvertPage(rows, s.describe), nil
 	}
 	page.Items, page.Missing = s.measureAll(ctx, rows.Items)
 	return page, nil
+}
+
+func pageOfRows(all []*graph.Binding, p manage.Paging) manage.Page[*graph.Row] {
+	slices.SortFunc(all, func(a, b *graph.Binding) int { return strings.Compare(a.Name, b.Name) })
+	return manage.ConvertPage(manage.PageOf(all, p, func(b *graph.Binding) string { return b.Name }), func(b *graph.Binding) *graph.Row { return &b.Row })
+}
+
+// BindingsTo lists the bindings that lead to a topic, without their lag. It checks no right.
+func (s *Service) BindingsTo(topic string, p manage.Paging) manage.Page[Binding] {
+	to := graph.Node(topic)
+	all := slices.DeleteFunc(s.graph().Bindings(to), func(b *graph.Binding) bool { return b.To != to || s.isOrphan(b) })
+	return manage.ConvertPage(pageOfRows(all, p), s.describe)
 }
 
 // BindingsOf names the bindings from and to a topic.

@@ -16,7 +16,7 @@ const maxCommandWords = 3
 
 // everyday are the commands that newcomers mean most often, and looking those that change nothing. They win a tie, in this order.
 var (
-	everyday = strings.Fields("topic group message cluster offset dead-letter server health")
+	everyday = strings.Fields("topic group message cluster offset dead-letter server health queue")
 	looking  = strings.Fields("list status show get")
 )
 

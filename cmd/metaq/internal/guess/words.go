@@ -79,7 +79,8 @@ var advice = table("" +
 	"logs: `metaq server` logs to its standard error; `metaq message tail --topic TOPIC` follows a topic, and `metaq audit` lists changes\n" +
 	"metaq-console ui web dashboard gui: the console is part of `metaq server`, by default at http://127.0.0.1:8080/console; `metaq demo` shows it with an example\n" +
 	"metrics top: the server has metrics at /metrics, by default on port 8080; `metaq group list` shows the lag, and `metaq topic list` the sizes\n" +
-	"exchange binding bind vhost namespace: there are only topics and groups: see `metaq topic list` and `metaq group list`; consumers filter by tag\n" +
+	"binding: `metaq route list` lists the bindings\n" +
+	"vhost namespace: a virtual host or a namespace is only a prefix of names: see `metaq queue list --vhost HOST` and `metaq topic list`\n" +
 	"ack nack: `metaq message consume --topic TOPIC --group GROUP -- PROGRAM` acknowledges a message if the program succeeds\n" +
 	"message-delete message-remove message-rm: a single message cannot be deleted: `metaq offset skip` passes over a backlog, " +
 	"`metaq timer recall` cancels a delayed message, and `metaq dead-letter dismiss` hides a dead letter\n" +

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/message"
 )
@@ -27,6 +28,14 @@ func shown(n graph.Node) string {
 		return names.ShownTopic(string(n))
 	}
 	return string(n)
+}
+
+// declaredAs says how AMQP's clients name an exchange. It is empty if they use the stored name.
+func declaredAs(exchange string) string {
+	if host, name, ok := queues.DeclaredExchange(exchange); ok {
+		return name + " in vhost " + host
+	}
+	return ""
 }
 
 // parsePairs reads the values of a flag that are NAME=VALUE. With optional, a name alone stands for an empty value.

@@ -45,8 +45,8 @@ func newExchangeCreate() *cobra.Command {
 func newExchangeList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the exchanges", Example: "  metaq route exchange list"}
 	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
-		return cli.PrintList(ctx, c, "/exchanges?limit=1000", 0, []any{"EXCHANGE", "TYPE", "BINDINGS", "ALTERNATE"}, func(e routing.Exchange) []any {
-			return []any{e.Name, e.Type.Describe(e.Delayed), e.Bindings, cli.OrDash(e.Alternate)}
+		return cli.PrintList(ctx, c, "/exchanges?limit=1000", 0, []any{"EXCHANGE", "TYPE", "BINDINGS", "ALTERNATE", "DECLARED AS"}, func(e routing.Exchange) []any {
+			return []any{e.Name, e.Type.Describe(e.Delayed), e.Bindings, cli.OrDash(e.Alternate), cli.OrDash(declaredAs(e.Name))}
 		})
 	})
 }

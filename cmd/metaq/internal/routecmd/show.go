@@ -149,10 +149,10 @@ func draw(p *routing.Picture) string {
 // node finishes the current line with a node, and draws what follows it below.
 func (d *drawing) node(name graph.Node, indent string) {
 	n := d.nodes[name]
-	if name.IsTopic() {
-		fmt.Fprintf(d, "%s (%s/s)", shown(name), rate(n.Rate))
+	if exchange, ok := name.Exchange(); ok {
+		fmt.Fprintf(d, "%s (%s)", name, strings.TrimSuffix(n.Type.Describe(n.Delayed)+", "+cli.Escape(declaredAs(exchange)), ", "))
 	} else {
-		fmt.Fprintf(d, "%s (%s)", name, n.Type.Describe(n.Delayed))
+		fmt.Fprintf(d, "%s (%s/s)", shown(name), rate(n.Rate))
 	}
 	branches := d.branches(n)
 	if d.expanded[name] && len(branches) > 0 {
