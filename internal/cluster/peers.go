@@ -12,6 +12,12 @@ func (n *Node) Heard() []uint64 {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(n.view.Load().peers)), func(id uint64) bool { return id == self })
 }
 
+// ControlLacksLeader reports whether this node hears others, and none of them knows a leader of the control shard.
+func (n *Node) ControlLacksLeader() bool {
+	id, _ := n.view.Load().namedLeader(n.control.name)
+	return id == 0 && len(n.Heard()) > 0
+}
+
 // staleTime is how long a replica of the control shard counts as current without confirmation by its leader. It is longer than the
 // replacement of a frozen leader takes.
 const staleTime = 10 * time.Second

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
@@ -17,7 +18,8 @@ import (
 func (n *Server) openQueues(g *gateway.Gateway, replica *graph.Replica) {
 	n.queues = queues.New(queues.Options{
 		Router: n.router, Gateway: g, Manage: n.manage, Routing: n.routing, Graph: replica, Notation: mapping.Notation{}, Log: daemon.Throttle(n.log, refusedEvery),
-		AckTimeout: func() time.Duration { return n.opts.Reload.Current().ConsumerTimeout },
+		AckTimeout:   func() time.Duration { return n.opts.Reload.Current().ConsumerTimeout },
+		AwaitCurrent: func(ctx context.Context) error { return n.host.AwaitCurrent(ctx) },
 	})
 }
 

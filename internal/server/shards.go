@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
 // openShards creates the host of the shards besides the control shard.
@@ -20,7 +21,8 @@ func (n *Server) openShards(folder string) {
 		Node: n.cluster, Router: n.router, Control: n.broker, Classic: n.classicHandler, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
 		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, ClassicOptions: n.shardClassicOptions,
 		Added: n.addRoutes, Dropped: n.names.DropShard, Forward: n.forwarder.Lead, Register: n.registerShard, Requests: n.requests, Log: n.log,
-		Refresh: func() { n.followOverrides(); n.templateChanged() },
+		Refresh:   func() { n.followOverrides(); n.templateChanged() },
+		HasQueues: func() bool { return queues.InUse(n.broker) },
 	})
 	n.closers = append(n.closers, n.host.Close)
 }

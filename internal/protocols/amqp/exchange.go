@@ -3,6 +3,7 @@ package amqp
 import (
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/amqp/mapping"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/usecases/queues"
@@ -49,10 +50,10 @@ func (ch *channel) declareExchange(m *wire.ExchangeDeclare) error {
 	if name == "" {
 		return errDefaultExchange
 	}
-	_, missing := client.Exchange(name)
+	_, missing := client.CurrentExchange(ch.conn.work, name)
 	want, err := mapping.ExchangeOf(name, m)
 	switch {
-	case m.Passive:
+	case m.Passive, missing != nil && !refusal.Is(missing, refusal.NotFound):
 		return missing
 	case want.Type != "" && missing != nil && strings.HasPrefix(name, reservedPrefix):
 		return reservedName("exchange", name)
@@ -87,7 +88,7 @@ func (ch *channel) bind(b *queues.Binding, args wire.Table) error {
 	if b.Source == "" || b.Destination == "" {
 		return errDefaultExchange
 	}
-	source, err := ch.conn.client.Exchange(b.Source)
+	source, err := ch.conn.client.CurrentExchange(ch.conn.work, b.Source)
 	if err == nil {
 		err = mapping.Match(b, source.Type, args)
 	}

@@ -59,7 +59,7 @@ func (ch *channel) queue(name string) (*queues.Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ch.conn.client.Queue(name)
+	return ch.conn.client.CurrentQueue(ch.conn.work, name)
 }
 
 func (ch *channel) queueBinding(queue, exchange, key string, args wire.Table) (*queues.Binding, error) {
@@ -96,7 +96,7 @@ func (ch *channel) findOrCreate(m *wire.QueueDeclare) (*queues.Queue, error) {
 	name := withoutLineEnds(m.Queue)
 	switch {
 	case m.Passive:
-		return ch.conn.client.Queue(name)
+		return ch.conn.client.CurrentQueue(ch.conn.work, name)
 	case strings.HasPrefix(name, reservedPrefix):
 		return nil, reservedName("queue", name)
 	case name == "":

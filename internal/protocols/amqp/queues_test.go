@@ -185,6 +185,77 @@ func findLeader(t *testing.T, r *rig) (node int) {
 	return node
 }
 
+func TestANodeThatIsBehindLeavesOutNoQueue(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	leads := findLeader(t, r)
+	behind := (leads + 1) % 3
+	current, byName, byBinding, toQueue, toExchange := r.dial(leads), r.dial(behind), r.dial(behind), r.dial(behind), r.dial(behind)
+	current.declare("old")
+	current.bind("old", "amq.fanout", "")
+	for _, c := range []conn{byName, byBinding} {
+		call[*wire.ConfirmSelectOK](c, &wire.ConfirmSelect{})
+		c.publish("amq.direct", "nowhere", "0") // the node takes a lease
+		await[*wire.BasicAck](c)
+	}
+	r.nodes.Isolate(r.nodes[behind])
+	current.declare("new")
+	current.bind("new", "amq.fanout", "")
+	current.exchange("e", "direct")
+	byName.publish("", "new", "named")
+	byBinding.publish("amq.fanout", "", "bound")
+	toQueue.send(&wire.QueueDeclare{Queue: "new", Passive: true})
+	toExchange.send(&wire.ExchangeDeclare{Exchange: "e", Passive: true})
+	current.declare("another") // meanwhile the requests arrive
+	r.nodes.Heal(r.nodes[behind])
+	await[*wire.BasicAck](byName)
+	await[*wire.BasicAck](byBinding)
+	require.ElementsMatch(t, []string{"named", "bound"}, strings.Fields(current.drain("new")))
+	require.Equal(t, "bound", current.drain("old"))
+	await[*wire.QueueDeclareOK](toQueue)
+	await[*wire.ExchangeDeclareOK](toExchange)
+}
+
+func TestANodeThatIsCutOffConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	leads := findLeader(t, r)
+	cut := (leads + 1) % 3
+	c := r.dial(cut)
+	call[*wire.ConfirmSelectOK](c, &wire.ConfirmSelect{})
+	c.publish("", "q", "0")
+	await[*wire.BasicAck](c)
+	r.nodes.Isolate(r.nodes[cut])
+	defer r.nodes.Heal(r.nodes[cut])
+	r.dial(leads).declare("q")
+	require.NoError(t, c.Publish(1, &wire.BasicPublish{RoutingKey: "q", Mandatory: true}, wire.Properties{}, []byte("1")))
+	answer, err := c.Next(1, wire.IDBasicReturn, wire.IDBasicAck, wire.IDBasicNack)
+	require.NoError(t, err)
+	require.IsType(t, &wire.BasicNack{}, answer.Method)
+}
+
+func TestUnroutableMessagesShareALease(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	leads := findLeader(t, r)
+	c, control := r.dial((leads+1)%3), r.servers[leads].Broker().Shard()
+	call[*wire.ConfirmSelectOK](c, &wire.ConfirmSelect{})
+	publish := func() bool {
+		before := control.Applied()
+		c.publish("amq.direct", "nowhere", "x")
+		await[*wire.BasicAck](c)
+		return control.Applied() > before
+	}
+	const total = 200
+	var written int
+	for range total {
+		if publish() {
+			written++
+		}
+	}
+	require.Less(t, written, total/2, "messages for which the control shard has written")
+}
+
 // Celery's worker ends if the declaration of its exclusive queue is refused after it has connected again.
 func TestAClientOfALostNodeGetsItsExclusiveUsesBack(t *testing.T) {
 	t.Parallel()

@@ -102,7 +102,7 @@ func (c *connection) declare(m *wire.QueueDeclare) (*queues.Queue, error) {
 
 // namedQueue returns the queue of a destination that is no exchange. A frame that describes nothing takes an existing queue as it is.
 func (c *connection) namedQueue(r *request, d destination) (*queues.Queue, error) {
-	q, err := c.client.Queue(d.key)
+	q, err := c.client.CurrentQueue(c.work, d.key)
 	if d.kind != toQueue || !r.describesQueue() && !refusal.Is(err, refusal.NotFound) {
 		return q, err
 	}

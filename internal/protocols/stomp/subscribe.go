@@ -87,7 +87,7 @@ func (c *connection) openOnExchange(r *request, s *subscription) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.client.Exchange(s.source.exchange); err != nil {
+	if _, err := c.client.CurrentExchange(c.work, s.source.exchange); err != nil {
 		return err
 	}
 	if s.queue, err = c.declare(m); err != nil {

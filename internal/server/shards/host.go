@@ -36,12 +36,13 @@ type Options struct {
 	ClassicOptions func(shard string) classic.Options
 	Connections    remoting.Options
 
-	Added    func(shard string)                                // routes may name it now
-	Dropped  func(shard string)                                // routes must not name it any more
-	Register func(ctx context.Context, b *broker.Broker) error // runs while b leads
-	Forward  func(ctx context.Context, b *broker.Broker) error // likewise
-	Refresh  func()                                            // puts the settings and the layout of the control shard's log into force
-	Log      *slog.Logger
+	Added     func(shard string)                                // routes may name it now
+	Dropped   func(shard string)                                // routes must not name it any more
+	Register  func(ctx context.Context, b *broker.Broker) error // runs while b leads
+	Forward   func(ctx context.Context, b *broker.Broker) error // likewise
+	Refresh   func()                                            // puts the settings and the layout of the control shard's log into force
+	HasQueues func() bool                                       // without queues and exchanges, changes ignore the leases of AwaitCurrent
+	Log       *slog.Logger
 }
 
 // Host runs a node's shards other than the control shard. A single server has a nil Host, which has no shards.
@@ -53,11 +54,14 @@ type Host struct {
 	names  atomic.Pointer[shardNames]
 	open   atomic.Pointer[openShards]
 	layout LayoutCache
+	lease  lease
+	grants grants
 }
 
 // New creates a host, before the control shard serves.
 func New(o Options) *Host {
-	h := &Host{opts: o}
+	h := &Host{opts: o, lease: lease{wanted: make(chan struct{}, 1)}, grants: grants{ends: map[uint64]time.Time{}}}
+	h.lease.latest.Store(&renewal{replaced: make(chan struct{})})
 	h.units.Store(new([]*unit))
 	h.routed.Store(new(map[string]bool))
 	o.Control.Registry.Sharing.Placer = placer{h}
@@ -71,6 +75,7 @@ func New(o Options) *Host {
 
 // takeOver makes sure that the first route of a new leader has all shards.
 func (h *Host) takeOver(ctx context.Context) error {
+	h.inheritGrants()
 	if err := h.opts.Node.LayOut(ctx); err != nil {
 		return err
 	}
@@ -96,6 +101,10 @@ func (h *Host) all() []*unit {
 // Run runs the shards until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
 	var g errgroup.Group
+	g.Go(func() error {
+		h.renewLease(ctx)
+		return nil
+	})
 	for ctx.Err() == nil {
 		changed := layouts.Changed(h.opts.Control.Records)
 		var again <-chan time.Time

@@ -28,6 +28,7 @@ var (
 func (h *Host) handleOperations() {
 	router := h.opts.Router
 	leader.Handle(router, unusedOp, serveUnused)
+	leader.Handle(router, leaseOp, h.grantLease)
 	leader.Handle(router, syncOp, func(ctx context.Context, s leader.Shard, at message.Position) (struct{}, error) {
 		r := h.borrow(s.Name)
 		if r == nil {

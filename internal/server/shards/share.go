@@ -3,9 +3,11 @@ package shards
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -58,16 +60,31 @@ func (h *Host) checkUnused(ctx context.Context, topic, only string) error {
 const spreadTime = time.Second
 
 // Spread waits a moment for all nodes to have applied what the control shard has now. They authenticate and route messages by their own replicas.
+// When it returns, a node that lacks the change has no lease: see [Host.AwaitCurrent].
 func (h *Host) Spread(ctx context.Context) {
 	if h == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, spreadTime)
-	defer cancel()
 	at, trailing := h.opts.Control.Shard().Applied(), h.opts.Control.Shard().Trailing()
 	inSync := slices.DeleteFunc(h.opts.Node.Heard(), func(node uint64) bool { return slices.Contains(trailing, node) }) // the others forward messages
-	leader.Each(inSync, func(node uint64) (struct{}, error) {
-		return awaitOp.Attempt(ctx, h.opts.Router, leader.Target{}, broker.Leader{ID: node}, at)
+	var leases map[uint64]time.Time
+	if h.opts.HasQueues() {
+		leases = h.grants.running()
+		delete(leases, h.opts.Node.Self().ID)
+	}
+	deadlines := map[uint64]time.Time{}
+	maps.Copy(deadlines, leases)
+	for _, node := range inSync {
+		deadlines[node] = time.Now().Add(spreadTime)
+	}
+	leader.Each(slices.Sorted(maps.Keys(deadlines)), func(node uint64) (struct{}, error) {
+		call, cancel := context.WithDeadline(ctx, deadlines[node])
+		defer cancel()
+		_, err := awaitOp.Attempt(call, h.opts.Router, leader.Target{}, broker.Leader{ID: node}, at)
+		if end, holds := leases[node]; holds && err != nil {
+			period.Sleep(ctx, time.Until(end))
+		}
+		return struct{}{}, err
 	})
 }
 
@@ -79,6 +96,9 @@ func (h *Host) settle(ctx context.Context) error {
 		keys = append(keys, row.Key)
 	}
 	at, names := control.Shard().Applied(), Layout(control).Names()
+	if len(names) == 0 && h.opts.HasQueues() { // a cluster with one shard has no layout
+		h.Spread(ctx)
+	}
 	_, errs := leader.Each(names, func(name string) (struct{}, error) {
 		if name == h.opts.Router.Control() {
 			h.Spread(ctx)

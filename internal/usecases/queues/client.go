@@ -82,6 +82,11 @@ func (c *Client) Queue(name string) (*Queue, error) {
 	return q, q.checkOwner(c.connection)
 }
 
+// CurrentQueue is [Client.Queue], but waits if this node may be behind.
+func (c *Client) CurrentQueue(ctx context.Context, name string) (*Queue, error) {
+	return findCurrent(ctx, c.s, c.Queue, name)
+}
+
 // maxDeclareAttempts bounds how often a queue is declared that others delete at once.
 const maxDeclareAttempts = 3
 
@@ -98,7 +103,7 @@ func (c *Client) DeclareQueue(ctx context.Context, d Definition) (q *Queue, err 
 }
 
 func (c *Client) declareOnce(ctx context.Context, d Definition) (*Queue, error) {
-	q, err := c.Queue(d.Name)
+	q, err := c.CurrentQueue(ctx, d.Name)
 	isAbandoned := q != nil && err != nil // the leader knows whether its owner is still there
 	if err == nil || !isAbandoned && !refusal.Is(err, refusal.NotFound) {
 		return q, err

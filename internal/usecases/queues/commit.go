@@ -34,6 +34,9 @@ func (p *Publisher) Commit(messages []Routed, acknowledged []*Delivery) error {
 	p.Wait()
 	var copies []*routedCopy
 	for _, m := range messages {
+		if m.err != nil {
+			return m.err
+		}
 		copies = append(copies, m.copies...)
 	}
 	s := p.router.s

@@ -135,10 +135,14 @@ func (s *Service) publishDead(ctx context.Context, list []discarded) []error {
 	}
 	copies := make([][]*routedCopy, len(list))
 	var outgoing []*gateway.Outgoing
+	stale := s.opts.AwaitCurrent(ctx)
 	for i, d := range list {
 		m := d.dead(d.reason, s.now())
 		if copies[i], err = r.copies(m, false); !refusal.Is(err, refusal.NotFound) {
 			errs[i] = err
+		}
+		if !mayUse(len(copies[i]) > 0, stale) {
+			copies[i], errs[i] = nil, stale
 		}
 		copies[i] = slices.DeleteFunc(copies[i], func(c *routedCopy) bool { return c.to.queue != nil && m.wouldCycle(c.to.queue) })
 		for _, c := range copies[i] {

@@ -58,4 +58,4 @@ func (m *Message) timerProperties(d *graph.Delay) []byte {
 }
 
 // IsUnrouted reports whether no queue gets the message now. A delayed exchange may route it later.
-func (r Routed) IsUnrouted() bool { return len(r.copies) == 0 || r.copies[0].delayed }
+func (r Routed) IsUnrouted() bool { return r.IsEmpty() || len(r.copies) > 0 && r.copies[0].delayed }

@@ -69,6 +69,11 @@ func (c *Client) StoredExchange(name string) string { return StoredExchange(c.ho
 // Exchange finds an exchange other than the default one.
 func (c *Client) Exchange(name string) (*graph.Exchange, error) { return c.s.exchange(c.host, name) }
 
+// CurrentExchange is [Client.Exchange], but waits if this node may be behind.
+func (c *Client) CurrentExchange(ctx context.Context, name string) (*graph.Exchange, error) {
+	return findCurrent(ctx, c.s, c.Exchange, name)
+}
+
 func (s *Service) exchange(host, name string) (*graph.Exchange, error) {
 	if e := s.opts.Graph.Graph().Exchange(StoredExchange(host, name)); e != nil {
 		return e, nil
@@ -83,8 +88,8 @@ func (s *Service) exchange(host, name string) (*graph.Exchange, error) {
 // names in e are those of the client.
 func (c *Client) DeclareExchange(ctx context.Context, e graph.Exchange) (*graph.Exchange, error) {
 	name := e.Name
-	if existing, err := c.Exchange(name); err == nil {
-		return existing, nil
+	if existing, err := c.CurrentExchange(ctx, name); !refusal.Is(err, refusal.NotFound) {
+		return existing, err
 	}
 	if err := callChange(ctx, c.s, c.caller.Identity, declareExchangeOp, Stored(c.host, e)); err != nil {
 		return nil, err
@@ -138,9 +143,9 @@ func (b *Binding) Definition(host string, source *graph.Exchange) graph.Definiti
 	return d
 }
 
-// Bind makes a binding unless it exists. When it returns, the nodes that are in sync route by it.
+// Bind makes a binding unless it exists. When it returns, each node routes by it.
 func (c *Client) Bind(ctx context.Context, b *Binding) error {
-	source, err := c.Exchange(b.Source)
+	source, err := c.CurrentExchange(ctx, b.Source)
 	if err != nil {
 		return err
 	}

@@ -58,22 +58,29 @@ func (c *Client) NewPublisher(ctx context.Context) *Publisher {
 func (p *Publisher) WaitForSpace(report func(why error) (wait bool)) { p.onBlocked = report }
 
 // Routed is a message whose destinations are known.
-type Routed struct{ copies []*routedCopy }
+type Routed struct {
+	copies []*routedCopy
+	err    error // why this node cannot tell the destinations; it becomes the message's result
+}
 
 // IsEmpty reports whether the message has no destination.
-func (r Routed) IsEmpty() bool { return len(r.copies) == 0 }
+func (r Routed) IsEmpty() bool { return len(r.copies) == 0 && r.err == nil }
 
 // Route finds the destinations of a message, and stores nothing. The result refers to the message's body.
 func (p *Publisher) Route(m *Message) (Routed, error) {
+	stale := p.router.s.opts.AwaitCurrent(p.ctx)
 	copies, err := p.router.copies(m, true)
-	return Routed{copies}, err
+	if !mayUse(len(copies) > 0, stale) {
+		return Routed{err: stale}, nil
+	}
+	return Routed{copies: copies}, err
 }
 
 // Publish sends the copies of a message. It waits only while too many are in flight, while an earlier one waits for disk space, or for the
 // length of a queue that may reject them. done gets the first error once all copies have a result, in the order of the calls.
 func (p *Publisher) Publish(r Routed, done func(error)) {
-	if r.IsEmpty() {
-		p.gateway.Publish(&gateway.Outgoing{Err: errNoCopy}, func() { done(nil) })
+	if len(r.copies) == 0 {
+		p.gateway.Publish(&gateway.Outgoing{Err: errNoCopy}, func() { done(r.err) })
 		return
 	}
 	p.blocked.Lock()

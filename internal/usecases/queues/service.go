@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -30,6 +31,9 @@ type Options struct {
 	Log      *slog.Logger
 	// AckTimeout returns how long a consumer may keep a message unsettled, unless its queue says so.
 	AckTimeout func() time.Duration
+	// AwaitCurrent waits until this node has the declarations that have been answered. It is cheap while it is called often. It fails with
+	// the reason NotLeading if the control shard has no leader.
+	AwaitCurrent func(context.Context) error
 }
 
 // Service is one node's part of the queues. It is safe for concurrent use.
@@ -86,6 +90,27 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// InUse reports whether the control shard has a queue or an exchange.
+func InUse(control *broker.Broker) bool {
+	return table.Len(control.Records) > 0 || graph.Exchanges.Len(control.Records) > 0
+}
+
+// findCurrent searches when this node has the declarations and deletions of all others. While the control shard has no leader, what exists
+// stays usable.
+func findCurrent[T any](ctx context.Context, s *Service, find func(name string) (*T, error), name string) (*T, error) {
+	stale := s.opts.AwaitCurrent(ctx)
+	found, err := find(name)
+	if !mayUse(found != nil, stale) {
+		return nil, stale
+	}
+	return found, err
+}
+
+// mayUse judges what a search has found by the result of [Options.AwaitCurrent].
+func mayUse(found bool, stale error) bool {
+	return stale == nil || found && refusal.Is(stale, refusal.NotLeading)
 }
 
 // queue finds a queue that is ready by the name of its topic, or returns nil.
