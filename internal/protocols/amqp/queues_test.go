@@ -173,6 +173,35 @@ func TestARestartKeepsQueuesAndEndsThoseOfConnections(t *testing.T) {
 	require.Equal(t, "1' 2 3", c.drain("q"))
 }
 
+// A client that recovers its connection declares all its queues, and only then binds and consumes them.
+func TestAutoDeleteQueuesAreRecoveredWhileTheFormerOnesAreDeleted(t *testing.T) {
+	t.Parallel()
+	const total = 40
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	follower := (findLeader(t, r) + 1) % 3
+	before, after := r.dial(follower), r.dial(follower)
+	var all []string
+	for i := range total {
+		all = append(all, fmt.Sprint("q", i))
+		call[*wire.QueueDeclareOK](before, &wire.QueueDeclare{Queue: all[i], AutoDelete: true})
+		call[*wire.BasicConsumeOK](before, &wire.BasicConsume{Queue: all[i]})
+	}
+	require.NoError(t, before.Close())
+	testcluster.Until(t, func() error {
+		if !slices.ContainsFunc(all, func(queue string) bool { return !after.exists(queue) }) {
+			return fmt.Errorf("all %d queues exist", total)
+		}
+		return nil
+	})
+	for _, queue := range all {
+		require.Zero(t, call[*wire.QueueDeclareOK](after, &wire.QueueDeclare{Queue: queue, AutoDelete: true}).ConsumerCount)
+	}
+	for _, queue := range all {
+		after.bind(queue, "amq.direct", queue)
+		call[*wire.BasicConsumeOK](after, &wire.BasicConsume{Queue: queue})
+	}
+}
+
 func findLeader(t *testing.T, r *rig) (node int) {
 	testcluster.Until(t, func() error {
 		for node = range r.servers {

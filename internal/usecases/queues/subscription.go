@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/leader"
 )
 
 // ErrQueueDeleted is the cause with which the context of a subscription ends when its queue is deleted.
@@ -22,6 +23,8 @@ type Subscription struct {
 	end     context.CancelCauseFunc
 	turns   turns
 	changed chan struct{} // gets a value when the queue's row may have changed
+	ended   <-chan struct{}
+	closed  chan struct{} // the leader has learnt of the end
 }
 
 // Subscribe begins a consumer, which has to be closed. The caller sets its Tag, Prefetch, Priority and Sole. The returned context also ends
@@ -50,7 +53,7 @@ func (c *Client) Subscribe(ctx context.Context, q *Queue, consumer Consumer) (*S
 		return nil, nil, err
 	}
 	ctx, end := context.WithCancelCause(ctx)
-	sub := &Subscription{client: c, queue: q, serial: serial, end: end, changed: make(chan struct{}, 1)}
+	sub := &Subscription{client: c, queue: q, serial: serial, end: end, changed: make(chan struct{}, 1), ended: ctx.Done(), closed: make(chan struct{})}
 	sub.turns.needed = q.hasTurns() || consumer.Priority != 0
 	c.s.subscriptions.add(sub)
 	c.countConsumer(q.Topic, 1)
@@ -92,9 +95,27 @@ func (sub *Subscription) receiveFreely(ctx context.Context, limit int) ([]*Deliv
 func (sub *Subscription) Close(ctx context.Context) {
 	sub.end(nil)
 	sub.turns.stop()
-	sub.client.s.subscriptions.remove(sub)
 	sub.client.countConsumer(sub.queue.Topic, -1)
 	sub.client.s.release(ctx, sub.serial)
+	sub.client.s.subscriptions.remove(sub)
+	close(sub.closed)
+}
+
+// AwaitAutoDelete waits until this node's consumers of a queue with AutoDelete are closed, as far as they have ended. A client that has
+// connected again would otherwise declare the queue of its former self, and lose it a moment later.
+func (c *Client) AwaitAutoDelete(ctx context.Context, name string) {
+	q := c.s.queue(TopicOf(c.host, name))
+	if q == nil || !q.AutoDelete {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leader.CallTime)
+	defer cancel()
+	for _, sub := range c.s.subscriptions.ending(q.Topic) {
+		select {
+		case <-sub.closed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // subscriptions has the consumers of this node by topic.
@@ -122,6 +143,20 @@ func (ss *subscriptions) remove(sub *Subscription) {
 	if len(ss.all[sub.queue.Topic]) == 0 {
 		delete(ss.all, sub.queue.Topic)
 	}
+}
+
+// ending returns the consumers of a topic that have ended, and are not closed yet.
+func (ss *subscriptions) ending(topic string) (list []*Subscription) {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	for sub := range ss.all[topic] {
+		select {
+		case <-sub.ended:
+			list = append(list, sub)
+		default:
+		}
+	}
+	return list
 }
 
 func (ss *subscriptions) topics() (list []string) {

@@ -107,6 +107,7 @@ func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
 
 // DeclareQueue creates a queue, or checks that the one of its name is equivalent.
 func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wire.QueueDeclare) (*queues.Queue, error) {
+	client.AwaitAutoDelete(ctx, name)
 	if q, err := client.CurrentQueue(ctx, name); err == nil { // like RabbitMQ, it only compares the arguments then
 		return q, checkEquivalent(q, m)
 	}
