@@ -120,7 +120,7 @@ func furtherKeysOfDeadLetters(t *testing.T, a, _ conn) {
 		a.status(queue)
 	}
 	_, m := a.get("to-new", true)
-	require.False(t, m.Properties.Headers().Has("CC"))
+	require.True(t, m.Properties.Headers().Has("CC"))
 	deaths := fmt.Sprint(m.Properties.Headers().Get("x-death"))
 	require.Contains(t, deaths, "open")
 	require.NotContains(t, deaths, "blind")

@@ -142,9 +142,6 @@ func ContentOf(d *queues.Delivery) Content {
 	}
 	if len(d.Deaths) > 0 {
 		c.Properties = withDeaths(c.Properties, d.Deaths)
-		if d.OpenKeys == 0 && len(d.Deaths[0].OpenKeys) > 0 { // the queue has replaced the keys
-			c.Properties = with(c.Properties, wire.Headers, wire.TableValue(c.Properties.Headers().Without("CC")))
-		}
 	}
 	if d.Attempts > 0 && d.Queue.Settings.DeliveryLimit != nil {
 		c.Properties = withHeader(c.Properties, wire.Field{Name: "x-delivery-count", Value: wire.Int64Value(int64(d.Attempts))})
