@@ -108,6 +108,10 @@ func settle(p *player, ch *channel) {
 // moveTogether reports whether the result of refusing some deliveries at once is certain. RabbitMQ handles those of each consumer, and of
 // each basic.get, by themselves.
 func (p *player) moveTogether(list []delivery, requeue bool) bool {
+	dropsByPriority := func(q *queue) bool { return q.isLimited() && q.Arguments.Has("x-max-priority") }
+	if len(list) > 1 && !requeue && slices.ContainsFunc(p.queues, dropsByPriority) {
+		return false // such a queue may or may not drop the first dead letter before the second is there
+	}
 	return !slices.ContainsFunc(list, func(d delivery) bool {
 		isApart := len(list) > 1 && (d.consumer == nil || d.consumer != list[0].consumer)
 		return isApart && (len(p.consumersOf(d.queue)) > 0 || d.queue.Arguments.Has("x-dead-letter-exchange") && (!requeue || d.queue.isLimited()))

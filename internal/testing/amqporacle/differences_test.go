@@ -26,6 +26,8 @@ var differences = []difference{
 	{"Headers exchanges", pattern(`(queue|exchange).bind .*size:(""|\[).*(\n- .*)*\n\+ .. channel.close Code=406 `)},
 	{"Quorum queues", pattern(`^quorum .. queue.declare Queue="q0" (NoWait )?Arg.*quorum.*\n- .. channel.close Code=406 Text="PRECONDITION_FAILED" `)},
 	{"Quorum queues", pattern(`^quorum .. queue.delete .* If.*\n- .. connection.close Code=540 `)},
+	{"Quorum queues", pattern(`^quorum .. queue.declare .*x-max-priority.*quorum.*(\n- .*)*\n\+ .. channel.close .*inequivalent arg 'x-max-priority'`)},
+	{"An unknown `x-queue-type`", pattern(`queue.declare .*x-queue-type:"other".*` + codes("541", "406"))},
 	{"`x-delivery-limit`, `x-queue-mode`", pattern(`^declarations .. queue.declare .*(x-delivery-limit|x-queue-mode)|inequivalent arg 'x-(delivery-limit|queue-mode)'`)},
 	{"`alternate-exchange`", pattern(`exchange.declare .*\n- .*inequivalent arg 'alternate-exchange'.*(\n\+ .. exchange.declare-ok)?$`)},
 	{"A method with two faults", pattern(`basic.publish .*(user-id="(other)?"|expiration="(|-1|1.5|soon|9+)"|CC:").*` + codes("40[34]", "406"))},
@@ -33,6 +35,7 @@ var differences = []difference{
 	{"A method with two faults", pattern(`basic.consume .*x-priority:"high".*` + codes("40[45]", "406"))},
 	{"A method with two faults", pattern(`basic.consume .*` + codes("530", "40[45]"))},
 	{"A method with two faults", pattern(`exchange.declare .*alternate-exchange:I1.*` + codes("406", "406"))},
+	{"A method with two faults", pattern(`exchange.declare( Type="(Direct|other)".*| [^ET].*)?` + codes("406", "403"))}, // no name, and no known type
 	{"A method with two faults", pattern(`queue.declare .*` + codes("405", "406"))},
 }
 

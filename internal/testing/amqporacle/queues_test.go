@@ -94,7 +94,9 @@ func limitedQueue(p *player, index int) *wire.QueueDeclare {
 		if hasRoomForOne(f.table()) {
 			f.maybe(p, 0.4, "x-message-ttl", 0, 0, never)
 		}
-		f.maybe(p, 0.15, "x-max-priority", 2)
+	}
+	if index == 0 { // a later queue may get several dead letters at once
+		f.maybe(p, 0.3, "x-max-priority", 2)
 	}
 	next := p.name("q", (index+pick(p, 1, 1, 1, 2))%p.theme.queues)
 	if t := f.table(); t.Has("x-max-length") || t.Has("x-max-length-bytes") { // a cycle of lengths could go on without changing a count
