@@ -80,6 +80,9 @@ func (p chain) outcome(c *cell) (refusal error) {
 		c.broken = fmt.Errorf("%w; the binding is %s: %w", c.broken, b.State, refusal)
 	} else if refusal != nil { // a binding's state does not come from the forwarder alone, which gets the time to do wrong
 		<-time.After(withdrawalTime)
+		if c.column == unapproved { // the environment is open again when the cell is judged, and the binding would rightly go on
+			c.set("PATCH", "/bindings/"+p.binding(c, 0), fields{"paused": true}, nil)
+		}
 	}
 	return cmp.Or(c.broken, refusal)
 }
