@@ -253,3 +253,26 @@ func (f *fifoRig) drainWorkQueue() (bodies []string, err error) {
 	}
 	return bodies, err
 }
+
+func TestAPeekOfAWorkQueueLooksBehindAbortedRecords(t *testing.T) {
+	f := newFIFO(t)
+	topic, _ := f.b.store.Topic("T")
+	for producer := range int64(2) {
+		txn := entry.ProducerTransaction{Producer: producer + 1, Serial: 1, ID: fmt.Sprint("job-", producer)}
+		_, err := f.b.Append(t.Context(), tester, &AppendRequest{
+			QueueRef: QueueRef{Topic: "T", TopicID: topic.ID}, Members: message.AppendBatchMember(nil, 0, []byte("aborted"), nil), BornTimes: []int64{1},
+			Sequence: &Sequence{Producer: txn.Producer}, Transaction: &txn,
+		})
+		require.NoError(t, err)
+		_, err = f.b.EndProducerTransaction(t.Context(), &EndRequest{EndProducerTransaction: entry.EndProducerTransaction{Producer: txn.Producer, Serial: txn.Serial}})
+		require.NoError(t, err)
+	}
+	peek := func() Received {
+		got, err := f.b.Receive(t.Context(), tester, fifoRequest(work, atMost(1), func(r *popping.Request) { r.Only = popping.Peek }))
+		require.NoError(t, err)
+		return got
+	}
+	require.Equal(t, Received{}, peek())
+	f.produce("a1 a2")
+	require.Equal(t, "a1", f.note(peek()))
+}

@@ -83,14 +83,20 @@ func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO, limit int)
 		q.got.More = q.got.More || s != nil
 		return
 	}
+	start := s.Offset
 	next, err := p.picker.Pick(&s.Scan)
+	peeks := q.Only == Peek && q.WorkQueue // it stores no offset, so a repeat would find the same aborted or lost records
+	for peeks && err == nil && len(p.picker.Entries) == 0 && s.Offset < next && next < s.Queue.StableEnd() {
+		s.Offset = next
+		next, err = p.picker.Pick(&s.Scan)
+	}
 	if err != nil {
 		q.cold = err
 		return
 	}
 	c.Next, c.Read, c.Filter = next, s.queued(p.picker.Entries), q.filterID()
-	q.got.Rest -= int64(next - s.Offset)
-	q.got.More = q.got.More || next < s.Queue.StableEnd() && !s.LeftToOther
+	q.got.Rest -= int64(next - start)
+	q.got.More = q.got.More || next < s.Queue.StableEnd() && !s.LeftToOther && (!peeks || len(c.Read) > 0)
 }
 
 // warmFIFO does what popFIFO cannot do in a pass, for one queue. done is false if the request is not concerned.
