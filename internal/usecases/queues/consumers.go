@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/leader"
@@ -21,15 +22,17 @@ type Consumer struct {
 // user is a use at the leader of the control shard.
 type user struct {
 	use
-	round uint64 // of its last request for a turn
-	busy  bool
+	round    uint64 // of its last request for a turn
+	busy     bool
+	hasAsked bool // for a turn
 }
 
 // users has the uses with one key, the oldest first. The lock of [usage] guards it.
 type users struct {
-	list    []*user
-	active  *user // the single active consumer
-	changed chan struct{}
+	list     []*user
+	active   *user // the single active consumer
+	changed  chan struct{}
+	rankedAt time.Time // when the queue has got its first consumer with a priority
 }
 
 func (us *users) add(u use) *user {

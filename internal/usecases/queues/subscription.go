@@ -1,10 +1,10 @@
 package queues
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -25,6 +25,8 @@ type Subscription struct {
 	changed chan struct{} // gets a value when the queue's row may have changed
 	ended   <-chan struct{}
 	closed  chan struct{} // the leader has learnt of the end
+	// interrupt ends the latest receive that has not asked for a turn.
+	interrupt atomic.Pointer[context.CancelFunc]
 }
 
 // Subscribe begins a consumer, which has to be closed. The caller sets its Tag, Prefetch, Priority and Sole. The returned context also ends
@@ -80,14 +82,24 @@ func (sub *Subscription) Receive(ctx context.Context, limit int) ([]*Delivery, e
 	return list, nil
 }
 
-func (sub *Subscription) receiveFreely(ctx context.Context, limit int) ([]*Delivery, error) {
+func (sub *Subscription) receiveFreely(ctx context.Context, limit int) (list []*Delivery, err error) {
+	waiting, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	sub.interrupt.Store(&interrupt)
 	c := sub.client
-	list, _, err := c.receive(ctx, sub.queue, limit, pollTime, c.s.now())
-	if now := c.s.queue(sub.queue.Topic); now != nil && now.ID == sub.queue.ID && now.hasTurns() { // a consumer with a priority has come
+	if !sub.queueHasTurns() {
+		list, _, err = c.receive(waiting, sub.queue, limit, pollTime, c.s.now())
+	}
+	if sub.queueHasTurns() { // a consumer with a priority has come
 		sub.turns.needed = true
-		return nil, cmp.Or(err, c.Settle(ctx, Release, list))
+		return nil, c.Settle(ctx, Release, list)
 	}
 	return list, err
+}
+
+func (sub *Subscription) queueHasTurns() bool {
+	q := sub.client.s.queue(sub.queue.Topic)
+	return q != nil && q.ID == sub.queue.ID && q.hasTurns()
 }
 
 // Close ends the consumer. Its messages stay leased: those that are to return to their places before another single active consumer
@@ -168,7 +180,7 @@ func (ss *subscriptions) topics() (list []string) {
 	return list
 }
 
-// endOthers ends the consumers of a topic whose queue is not the topic's current one, and wakes paused ones whose queue has turns.
+// endOthers ends the consumers of a topic whose queue is not the topic's current one, and wakes waiting ones whose queue has turns.
 func (ss *subscriptions) endOthers(topic string, s *Service) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
@@ -177,6 +189,9 @@ func (ss *subscriptions) endOthers(topic string, s *Service) {
 		if current == nil || sub.queue.ID != current.ID {
 			sub.end(ErrQueueDeleted)
 		} else if current.hasTurns() {
+			if interrupt := sub.interrupt.Load(); interrupt != nil {
+				(*interrupt)()
+			}
 			select {
 			case sub.changed <- struct{}{}:
 			default:

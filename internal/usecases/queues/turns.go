@@ -67,6 +67,10 @@ func (s *Service) askTurn(term uint64, r *turnRequest) (granted bool, changed <-
 	}
 	one := n.uses[r.Serial]
 	all, q := u.users[one.Key], s.queue(one.Key.Topic)
+	if !one.hasAsked {
+		one.hasAsked = true
+		all.notify()
+	}
 	if r.Round > one.round || r.Round == one.round && r.Busy {
 		one.round, one.busy = r.Round, r.Busy
 		if r.Busy {
@@ -84,7 +88,10 @@ func (s *Service) askTurn(term uint64, r *turnRequest) (granted bool, changed <-
 		}
 		granted = all.active == one
 	default:
-		granted = !slices.ContainsFunc(all.list, func(other *user) bool { return other.Priority > one.Priority && !other.busy })
+		justRanked := time.Since(all.rankedAt) < turnWait // an earlier consumer may hold messages that it has taken without a turn
+		granted = !slices.ContainsFunc(all.list, func(other *user) bool {
+			return other.Priority > one.Priority && !other.busy || justRanked && !other.hasAsked
+		})
 	}
 	if granted {
 		return true, nil
@@ -148,7 +155,7 @@ func (sub *Subscription) receiveInTurn(ctx context.Context, limit int) ([]*Deliv
 // come later, so Pause has to be called again whenever the result has a value.
 func (sub *Subscription) Pause() <-chan struct{} {
 	t := &sub.turns
-	if q := sub.client.s.queue(sub.queue.Topic); !t.paused && q != nil && q.hasTurns() {
+	if !t.paused && sub.queueHasTurns() {
 		t.needed, t.paused = true, true
 		sub.reportBusy(0)
 	}

@@ -75,7 +75,9 @@ func (s *Service) changeUse(ctx context.Context, r *report) (known, stored bool,
 	ranked := false
 	if u.Key == q.consumerKey() {
 		s.usage.touch(term, q)
-		ranked = !q.Ranked && u.Priority != 0
+		if ranked = !q.Ranked && u.Priority != 0; ranked {
+			s.usage.recordRanking(term, q)
+		}
 		if ranked || q.AutoDelete && !q.WasUsed {
 			q.WasUsed, q.Ranked = q.AutoDelete, q.Ranked || ranked
 			if err := s.control.Records.Write(ctx, table.Put(q.Topic, *q)); err != nil {
@@ -191,6 +193,14 @@ func (u *usage) consumers(term uint64, q *Queue) int {
 		return len(all.list)
 	}
 	return 0
+}
+
+func (u *usage) recordRanking(term uint64, q *Queue) {
+	u.lock(term)
+	defer u.mu.Unlock()
+	if all := u.users[q.consumerKey()]; all != nil {
+		all.rankedAt = time.Now()
+	}
 }
 
 func (u *usage) recordCreation(term uint64, q *Queue) {
