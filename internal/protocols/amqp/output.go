@@ -12,9 +12,12 @@ import (
 const (
 	// maxUnwritten is how many bytes of answers may wait before the connection is not read any more.
 	maxUnwritten = 1 << 20
-	// maxSpareBytes bounds the buffer that a connection keeps between two writes.
+	// maxSpareBytes bounds a buffer that is used again.
 	maxSpareBytes = 1 << 20
 )
+
+// spareBuffers has a *[]byte for each large buffer that is written. An idle connection keeps none.
+var spareBuffers sync.Pool
 
 // output collects the frames for a client, and writes them in one goroutine. Adding frames never blocks.
 type output struct {
@@ -40,6 +43,11 @@ func (o *output) add(isDelivery bool, appendFrames func([]byte) []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	before := len(o.pending)
+	if isDelivery && cap(o.pending) <= wire.MinFrameMax {
+		if spare, ok := spareBuffers.Get().(*[]byte); ok {
+			o.pending = append((*spare)[:0], o.pending...)
+		}
+	}
 	o.pending, o.confirmChannel = appendFrames(o.pending), 0
 	if !isDelivery {
 		o.answers += len(o.pending) - before
@@ -119,7 +127,10 @@ func (o *output) run(stop <-chan struct{}, budget *memory.Budget) error {
 		if err := o.write(frames, budget); err != nil {
 			return err
 		}
-		if spare = frames; cap(spare) > min(maxSpareBytes, 4*max(len(frames), wire.MinFrameMax)) {
+		if spare = frames; cap(spare) > wire.MinFrameMax {
+			if cap(spare) <= maxSpareBytes {
+				spareBuffers.Put(new(spare))
+			}
 			spare = nil
 		}
 		if written != nil {
