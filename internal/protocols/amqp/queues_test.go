@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
@@ -407,4 +408,24 @@ func FuzzFrames(f *testing.F) {
 		}
 		require.Zero(t, r.errors.Load())
 	})
+}
+
+func TestAQueueIsLedByTheNodeOfItsClient(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "3"})
+	testcluster.WaitPreferredLeaders(t, r.nodes[0].Addr(), 3)
+	countLocal := func(node int, prefix string, arguments ...any) (local int) {
+		c, s := r.dial(node), r.servers[node]
+		for i := range 6 {
+			c.declare(fmt.Sprint(prefix, i), arguments...)
+			topic, _ := s.Broker().CatalogTopic(fmt.Sprint(prefix, i))
+			if s.Leader(topic.Attributes[sending.AttributeShard]).Here {
+				local++
+			}
+		}
+		return local
+	}
+	require.Equal(t, 6, countLocal(1, "a"))
+	require.Equal(t, 6, countLocal(2, "b", "x-queue-leader-locator", "client-local"))
+	require.Less(t, countLocal(1, "c", "x-queue-leader-locator", "balanced"), 6)
 }

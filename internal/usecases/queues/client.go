@@ -114,8 +114,12 @@ func (c *Client) declareOnce(ctx context.Context, d Definition) (*Queue, error) 
 			return nil, err
 		}
 	}
+	request := declareRequest{Host: c.host, Connection: c.connection, Definition: d}
+	if !d.Balanced {
+		request.Preferred = c.s.localShards()
+	}
 	for attempts, deleted := maxDeclareAttempts, true; attempts > 0 && deleted; attempts-- {
-		if err = callChange(ctx, c.s, c.caller.Identity, declareOp, declareRequest{c.host, c.connection, d}); err != nil {
+		if err = callChange(ctx, c.s, c.caller.Identity, declareOp, request); err != nil {
 			break
 		}
 		q, err = c.Queue(d.Name)

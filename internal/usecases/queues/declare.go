@@ -26,6 +26,7 @@ const MaxArgumentBytes = 8 << 10
 type declareRequest struct {
 	Host, Connection string
 	Definition       Definition
+	Preferred        []string // shards
 }
 
 type deleteRequest struct {
@@ -67,11 +68,11 @@ func (s *Service) declare(ctx context.Context, c *broker.Caller, r *declareReque
 	if err := cmp.Or(s.checkNew(c, &q, q.Adopted, hasGroup), s.admitDeadLetters(c, &q)); err != nil {
 		return false, err
 	}
-	return s.storeNew(ctx, c, q)
+	return s.storeNew(ctx, c, q, r.Preferred...)
 }
 
 // storeNew creates a queue that has been checked. REQUIRES: changing.
-func (s *Service) storeNew(ctx context.Context, c *broker.Caller, q Queue) (stored bool, _ error) {
+func (s *Service) storeNew(ctx context.Context, c *broker.Caller, q Queue, preferred ...string) (stored bool, _ error) {
 	t, _ := s.control.CatalogTopic(q.Topic)
 	q.State, q.ID, q.TopicID = creating, int64(s.control.Shard().Applied()), t.ID
 	if err := s.control.RequireFormat(ctx, entry.FormatRouting); err != nil {
@@ -81,7 +82,7 @@ func (s *Service) storeNew(ctx context.Context, c *broker.Caller, q Queue) (stor
 		return false, err
 	}
 	s.usage.recordCreation(s.control.Leader().Term, &q)
-	return true, s.finishCreation(ctx, c, q)
+	return true, s.finishCreation(ctx, c, q, preferred...)
 }
 
 func (s *Service) checkNew(c *broker.Caller, q *Queue, hasTopic, hasGroup bool) error {
@@ -112,10 +113,10 @@ func (s *Service) admitGroup(c *broker.Caller, q *Queue) error {
 
 // finishCreation creates the topic and the group of a queue, as far as they are missing. If that is refused, it removes the queue again.
 // REQUIRES: changing.
-func (s *Service) finishCreation(ctx context.Context, c *broker.Caller, q Queue) error {
+func (s *Service) finishCreation(ctx context.Context, c *broker.Caller, q Queue, preferred ...string) error {
 	var err error
 	if _, exists := s.control.CatalogTopic(q.Topic); !exists && !q.Adopted {
-		err = s.control.Admin(c).PutTopic(ctx, s.newTopic(&q))
+		err = s.control.Admin(c).PutTopic(ctx, s.newTopic(&q, preferred))
 	}
 	if _, exists := s.control.Group(q.Topic); !exists && err == nil {
 		g := entry.DefaultGroup(q.Topic)
@@ -131,7 +132,7 @@ func (s *Service) finishCreation(ctx context.Context, c *broker.Caller, q Queue)
 	return s.control.Records.WriteSynced(ctx, table.Put(q.Topic, q))
 }
 
-func (s *Service) newTopic(q *Queue) entry.Topic {
+func (s *Service) newTopic(q *Queue, preferred []string) entry.Topic {
 	levels := int32(q.Settings.MaxPriority) + 1
 	t := entry.Topic{Name: q.Topic, ReadQueues: levels, WriteQueues: levels, Perm: config.PermReadWrite, Attributes: map[string]string{
 		"+" + retention.AttributeUnconsumed: retention.KeepUnconsumed,
@@ -140,13 +141,18 @@ func (s *Service) newTopic(q *Queue) entry.Topic {
 		t.Attributes["+"+sending.AttributeMessageType] = sending.TypePriority
 	}
 	if s.opts.Router.Clustered() {
-		t.Attributes["+"+sending.AttributeShard] = s.chooseShard(q.Topic)
+		t.Attributes["+"+sending.AttributeShard] = s.chooseShard(q.Topic, preferred)
 	}
 	return t
 }
 
-// chooseShard spreads queues by their names over the shards that take messages now.
-func (s *Service) chooseShard(topic string) string {
+// localShards lists the shards that this node leads. A queue on such a shard saves its clients a hop for each message.
+func (s *Service) localShards() []string {
+	return slices.DeleteFunc(slices.Clone(s.opts.Router.Shards()), func(shard string) bool { return !s.opts.Router.Leader(shard).Here })
+}
+
+// chooseShard spreads queues by their names over the shards that take messages now, and over the preferred ones if any of those do.
+func (s *Service) chooseShard(topic string, preferred []string) string {
 	shards := s.control.Registry.ChooseShards(1)
 	if len(shards) == 0 {
 		shards = slices.DeleteFunc(slices.Clone(s.opts.Router.ShardsWithLeader()), func(shard string) bool {
@@ -155,6 +161,9 @@ func (s *Service) chooseShard(topic string) string {
 	}
 	if len(shards) == 0 {
 		return s.opts.Router.Control()
+	}
+	if both := slices.DeleteFunc(slices.Clone(shards), func(shard string) bool { return !slices.Contains(preferred, shard) }); len(both) > 0 {
+		shards = both
 	}
 	return shards[crc32.ChecksumIEEE([]byte(topic))%uint32(len(shards))]
 }

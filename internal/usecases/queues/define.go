@@ -250,7 +250,7 @@ func (d *definer) checkCreation(q *Queue, hasTopic bool) error {
 	case err != nil:
 		return err
 	case !hasTopic:
-		_, err = admin.CheckTopic(d.newTopic(q), "", d.created["topic"])
+		_, err = admin.CheckTopic(d.newTopic(q, nil), "", d.created["topic"])
 		d.created["topic"]++
 	case q.Settings.MaxPriority > 0 && t.Attributes[sending.AttributeMessageType] != sending.TypePriority:
 		return refusal.New(refusal.Conflict, "it has priorities, and its topic has none: remove the topic and the group from the file")

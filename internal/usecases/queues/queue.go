@@ -15,6 +15,7 @@ type Definition struct {
 	Durable    bool   `json:"durable,omitempty"`     // only compared: all queues survive a restart
 	Exclusive  bool   `json:"exclusive,omitempty"`   // only its connection uses it, and it ends with that connection
 	AutoDelete bool   `json:"auto_delete,omitempty"` // it ends with its last consumer
+	Balanced   bool   `json:"-"`                     // its shard does not depend on the node of its client
 	// Arguments are the source of Settings, in the encoding of the client's protocol.
 	Arguments []byte   `json:"arguments,omitempty"`
 	Settings  Settings `json:"settings,omitzero"`

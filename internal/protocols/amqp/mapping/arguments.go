@@ -115,8 +115,10 @@ func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wi
 	if err != nil {
 		return nil, err
 	}
+	locator, _ := m.Arguments.Get("x-queue-leader-locator").Text()
 	q, err := client.DeclareQueue(ctx, queues.Definition{
 		Name: name, Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments.Bytes(), Settings: settings,
+		Balanced: locator != "" && locator != "client-local",
 	})
 	if err != nil {
 		return nil, err
