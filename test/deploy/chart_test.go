@@ -3,6 +3,8 @@
 package deploy
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"os/exec"
@@ -148,17 +150,35 @@ func withReleasedChart(t *testing.T, name, values string, test func(*testing.T, 
 	test(t, r)
 }
 
+func (r *release) waitAsDocumented() {
+	page, err := os.ReadFile("../../docs/reference/kubernetes.md")
+	require.NoError(r.t, err)
+	_, script, _ := strings.Cut(string(page), "```sh\n")
+	script, _, _ = strings.Cut(script, "```")
+	output(r.t, "sh", "-ec", strings.NewReplacer("statefulset/metaq", "statefulset/"+set, "30m", "3m").Replace(script))
+}
+
 func TestAnUpgradeFromTheLastChartHasAWayBack(t *testing.T) {
 	withReleasedChart(t, "last", pauseValue, func(t *testing.T, r *release) {
 		verify := r.startLoad()
 		r.upgrade("--set", "image.tag=")
-		requireSpread(t, r, r.awaitCluster(3))
+		r.waitAsDocumented()
 		require.EqualValues(t, 3, r.stops.Load())
+		requireSpread(t, r, r.awaitCluster(3))
 
 		require.NoError(t, r.tryHelm("rollback", "orders", "1"), r.log(set+"-prepare"))
 		r.awaitCluster(3)
 		require.EqualValues(t, 6, r.stops.Load())
 		verify()
+
+		// That chart has not kept the key of its authority.
+		trusted := r.secret(set + "-tls")
+		r.upgrade("--set", "service.hosts={mq.example.com},image.tag=")
+		require.Equal(t, trusted, r.secret(set+"-tls"))
+		require.Contains(t, string(output(t, "helm", "get", "notes", "orders")), "the certificate lacks mq.example.com,")
+		output(t, "kubectl", "delete", "secret", set+"-tls")
+		r.upgrade()
+		r.requireCertificateFor("mq.example.com", r.secret(set + "-tls")["ca.crt"])
 	})
 }
 
@@ -201,6 +221,34 @@ func TestATrialOnOneMachineIsOneValue(t *testing.T) {
 	r.awaitCluster(3)
 }
 
+// requireCertificateFor checks the installed certificate as a client does that trusts an authority.
+func (r *release) requireCertificateFor(host string, authority []byte) {
+	r.t.Helper()
+	block, _ := pem.Decode(r.secret(set + "-tls")["tls.crt"])
+	certificate, err := x509.ParseCertificate(block.Bytes)
+	require.NoError(r.t, err)
+	roots := x509.NewCertPool()
+	require.True(r.t, roots.AppendCertsFromPEM(authority))
+	_, err = certificate.Verify(x509.VerifyOptions{DNSName: host, Roots: roots})
+	require.NoError(r.t, err)
+}
+
+func TestNewHostsReachTheCertificate(t *testing.T) {
+	r := newRelease(t)
+	defer r.end()
+	r.addMachines()
+	require.NoError(t, r.tryHelm("install", "orders", chart, "--set-json", smallNodes, "--set", pauseValue+",storage.className=fixed,service.hosts={eu.mq.example.com}"))
+	r.awaitCluster(3)
+	first := r.secret(set + "-tls")
+	r.upgrade()
+	require.Equal(t, first, r.secret(set+"-tls"))
+
+	r.upgrade("--set", "service.hosts={eu.mq.example.com,mq.example.com}") // a part of the first name
+	r.requireCertificateFor("mq.example.com", first["ca.crt"])
+	r.requireCertificateFor("eu.mq.example.com", first["ca.crt"])
+	require.NotContains(t, string(output(t, "helm", "get", "notes", "orders")), "WARNING")
+}
+
 func TestChartValues(t *testing.T) {
 	render := func(values ...string) string {
 		return string(output(t, "helm", append([]string{"template", "orders", chart}, values...)...))
@@ -223,12 +271,14 @@ func TestChartValues(t *testing.T) {
 	values := []string{"--set", "existingSecret=a,tls.existingSecret=b,tls.mode=enforcing,trustedAuthorities=c,serviceMonitor.enabled=true,storage.className=d",
 		"--set", "service.type=LoadBalancer,service.hosts={mq.example.com},zoneFrom=pod,storage.size=2Ti,storage.initialSize=1Ti",
 		"--set", "backup.schedule=@daily,backup.to=s3://e/f,backup.secret=g,backup.serviceAccount=h",
-		"--set-json", `extraEnv=[{"name":"A","value":"1"}],nodeSelector={"e":"f"},podAnnotations={"g":"h"}`}
+		"--set-json", `extraEnv=[{"name":"A","value":"1"}],nodeSelector={"e":"f"},podAnnotations={"g":"h"},serviceAccountAnnotations={"i":"j"}`}
 	output(t, "helm", append([]string{"lint", "--strict", chart}, values...)...)
 	own := render(values...)
-	for _, text := range []string{"kind: ServiceMonitor", "type: LoadBalancer", ",mq.example.com", "METAQ_ZONE", `storage: "1Ti"`, "--to=s3://e/f"} {
+	for _, text := range []string{"kind: ServiceMonitor", "type: LoadBalancer", ",mq.example.com", "METAQ_ZONE", `storage: "1Ti"`, "--to=s3://e/f", `annotations: {"i":"j"}`} {
 		require.Contains(t, own, text)
 	}
+	require.Equal(t, own, render(values...))
+	require.NotContains(t, render(append(values, "--no-hooks")...), "\nkind: Job")
 	require.NotContains(t, own, "kind: Secret")
 	require.NotContains(t, own, "kind: ClusterRole")
 

@@ -57,13 +57,13 @@ backup:
 authentication: true
 
 # A Secret with the keys cluster-secret and initial-user. Without it, the chart makes one, which outlives the release.
-# Set it if you apply the output of `helm template`, as Argo CD does: each rendering has new random values.
+# Set it and tls.existingSecret if you apply the output of `helm template`, as Argo CD does: otherwise each rendering has new random values.
 existingSecret: ""
 
 tls:
   mode: permissive # or enforcing, or disabled; nodes always use TLS with each other
   # A Secret with tls.crt, tls.key and ca.crt, such as cert-manager's. It must name the service and *.NAME-nodes.NAMESPACE.svc.CLUSTER_DOMAIN.
-  # Without it, the chart makes an authority and a certificate for ten years.
+  # Without it, the chart makes an authority and a certificate for ten years, and signs the certificate again when it needs another name.
   existingSecret: ""
 
 # A ConfigMap with PEM files of further authorities, for alarms and single sign-on.
@@ -103,6 +103,9 @@ helperResources:
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+
+# Of the servers' service account, for example eks.amazonaws.com/role-arn for an archive with keys=role.
+serviceAccountAnnotations: {}
 
 # Needs the Prometheus Operator.
 serviceMonitor:

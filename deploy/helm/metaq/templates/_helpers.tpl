@@ -26,6 +26,30 @@
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "metaq.name" .)) }}
 {{- end }}
 
+{{- define "metaq.authoritySecret" -}}
+{{ include "metaq.name" . }}-authority
+{{- end }}
+
+{{- define "metaq.makesCertificate" -}}
+{{ if and (ne .Values.tls.mode "disabled") (not .Values.tls.existingSecret) }}true{{ end }}
+{{- end }}
+
+{{/* The DNS names that the certificate needs, separated by commas. */}}
+{{- define "metaq.certificateNames" -}}
+{{ include "metaq.serviceNames" . }},*.{{ include "metaq.nodesHost" . }},localhost{{ with .Values.external.domain }},*.{{ . }}{{ end }}
+{{- end }}
+
+{{/* Those that the installed certificate lacks. Templates cannot parse a certificate, so each name is looked up in its DER encoding. */}}
+{{- define "metaq.missingNames" -}}
+{{- $secret := (lookup "v1" "Secret" .Release.Namespace (include "metaq.tlsSecret" .)).data | default dict -}}
+{{- $der := regexReplaceAll `(?s)-----END.*|-----BEGIN CERTIFICATE-----|\s` (get $secret "tls.crt" | b64dec) "" | b64dec -}}
+{{- $missing := list -}}
+{{- range include "metaq.certificateNames" . | splitList "," -}}
+{{- if not (contains (printf "\x82%c%s" (len .) .) $der) }}{{ $missing = append $missing . }}{{ end -}}
+{{- end -}}
+{{ join ", " $missing }}
+{{- end }}
+
 {{- define "metaq.selector" -}}
 app.kubernetes.io/name: metaq
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -4,6 +4,9 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {{- include "metaq.labels" . | nindent 4 }}
+  {{- with .Values.serviceAccountAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 automountServiceAccountToken: false
 {{- if eq .Values.zoneFrom "machine" }}
 ---

@@ -16,24 +16,3 @@ data:
   initial-user: {{ dict "username" "admin" "password" $password | toJson | b64enc }}
   {{- end }}
 {{- end }}
-{{- if and (ne .Values.tls.mode "disabled") (not .Values.tls.existingSecret) }}
----
-apiVersion: v1
-kind: Secret
-type: kubernetes.io/tls
-metadata:
-  name: {{ include "metaq.tlsSecret" . }}
-  labels: {{- include "metaq.labels" . | nindent 4 }}
-data:
-  {{- with lookup "v1" "Secret" .Release.Namespace (include "metaq.tlsSecret" .) }}
-  {{- toYaml .data | nindent 2 }}
-  {{- else }}
-  {{- $authority := genCA (printf "%s-ca" (include "metaq.name" .)) 3650 }}
-  {{- $names := concat (include "metaq.serviceNames" . | splitList ",") (list (printf "*.%s" (include "metaq.nodesHost" .)) "localhost") }}
-  {{- with .Values.external.domain }}{{ $names = append $names (printf "*.%s" .) }}{{ end }}
-  {{- $certificate := genSignedCert (include "metaq.name" .) (list "127.0.0.1") $names 3650 $authority }}
-  ca.crt: {{ $authority.Cert | b64enc }}
-  tls.crt: {{ $certificate.Cert | b64enc }}
-  tls.key: {{ $certificate.Key | b64enc }}
-  {{- end }}
-{{- end }}
