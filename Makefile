@@ -28,7 +28,7 @@ TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main profile fuzz lint site tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main profile fuzz lint vulnerabilities site tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -126,6 +126,9 @@ lint: ## golangci-lint with .golangci.yml (built once from the tools module)
 	bin/golangci-lint run $$($(GO) list -m -f '{{.Dir}}/...')
 	cd tools/dist && GOWORK=off ../../bin/golangci-lint run
 	cd test/compare && GOWORK=off ../../bin/golangci-lint run
+
+vulnerabilities: ## look up the product's dependencies in Go's database of known faults (needs the internet)
+	GOWORK=off $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 site: ## build the manual into site/, with search (needs Python)
 	scripts/site

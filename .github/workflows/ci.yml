@@ -1,0 +1,77 @@
+# Runs each stage of .ci/run on a runner of its own. CONTRIBUTING.md describes the levels.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * 1-6" # full
+    - cron: "17 2 * * 0" # long
+  workflow_dispatch:
+    inputs:
+      level:
+        type: choice
+        options: [gate, full, long]
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event.pull_request.number || github.run_id }}
+  cancel-in-progress: true
+
+jobs:
+  plan:
+    runs-on: ubuntu-24.04
+    env:
+      LEVEL: ${{ inputs.level || (github.event.schedule == '17 2 * * 0' && 'long') || (github.event.schedule && 'full') || 'gate' }}
+    outputs:
+      level: ${{ steps.list.outputs.level }}
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v6
+      - id: list
+        run: |
+          echo "level=$LEVEL" >>"$GITHUB_OUTPUT"
+          echo "stages=$(.ci/run "$LEVEL" --list | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+
+  stage:
+    needs: plan
+    name: ${{ needs.plan.outputs.level }} ${{ matrix.stage }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.plan.outputs.stages) }}
+    container:
+      image: node:20-bookworm # Debian 12 with git and a C compiler
+      options: --privileged --init # the tests make network namespaces
+    env:
+      LEVEL: ${{ needs.plan.outputs.level }}
+      STAGE: ${{ matrix.stage }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # earlier releases are built from the history
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2
+      - run: |
+          git config --global --add safe.directory "$PWD"
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven python3-venv
+          [ "$LEVEL" != long ] || apt-get install -y -qq --no-install-recommends cargo-web
+      - run: .ci/run "$LEVEL" "$STAGE"
+
+  vulnerabilities:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make vulnerabilities
