@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -232,12 +233,10 @@ func TestMessagesPassBetweenSTOMPAndAMQP(t *testing.T) {
 	queue := p.Text(wire.ReplyTo)
 	require.NoError(t, a.Publish(1, &wire.BasicPublish{RoutingKey: queue}, p, []byte("reply")))
 	got := c.expect("reply")[0]
-	for name, value := range map[string]string{
+	maps.Copy(want, map[string]string{
 		"count": "-5", "subscription": "/temp-queue/answers", "destination": "/queue/" + queue, "reply-to": "/reply-queue/" + queue,
 		"redelivered": "false", "content-length": "5", "message-id": got["message-id"],
-	} {
-		want[name] = value
-	}
+	})
 	require.Equal(t, want, got)
 	r.dial(t).send(got["reply-to"], "again")
 	c.expect("again")

@@ -46,7 +46,7 @@ func (s socket) write(op ws.OpCode, isLast bool, payload string) {
 
 func (s socket) expect(op ws.OpCode, prefix, suffix string) {
 	s.t.Helper()
-	f, err := ws.ReadFrame(s)
+	f, err := readFrame(s)
 	require.NoError(s.t, err)
 	text := string(f.Payload)
 	require.Equal(s.t, op, f.Header.OpCode, "%.200q", text)
@@ -94,7 +94,7 @@ func TestWebSocket(t *testing.T) {
 	for _, h := range []ws.Header{{Fin: true, OpCode: ws.OpText}, {Fin: true, OpCode: ws.OpPing, Masked: true, Length: 1 << 40}} {
 		s = r.dialSocket(t)
 		require.NoError(t, ws.WriteHeader(s, h))
-		_, err = ws.ReadFrame(s)
+		_, err = readFrame(s)
 		require.ErrorIs(t, err, io.EOF)
 	}
 }
@@ -158,4 +158,13 @@ func TestOnlyOwnPagesMayConnect(t *testing.T) {
 		require.True(t, err == nil || isRefusal, "%v", err)
 		require.Equal(t, row.status, int(status), row)
 	}
+}
+
+// readFrame reads a frame of the server, which masks none.
+func readFrame(r io.Reader) (f ws.Frame, err error) {
+	if f.Header, err = ws.ReadHeader(r); err == nil {
+		f.Payload = make([]byte, f.Header.Length)
+		_, err = io.ReadFull(r, f.Payload)
+	}
+	return f, err
 }
