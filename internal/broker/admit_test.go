@@ -145,7 +145,7 @@ func TestEveryOperationRefusesACallerWithoutRights(t *testing.T) {
 	for name, op := range operations(t, benchBroker(t)) {
 		called = append(called, name)
 		require.ErrorContains(t, invoke(t, op, stranger), "the request names none", name)
-		if _, method, _ := strings.Cut(name, "."); !slices.Contains([]string{"Admit", "Bound", "Depth", "Offset", "OffsetsOf", "Partners", "Producers"}, method) { // viewers may look
+		if _, method, _ := strings.Cut(name, "."); !slices.Contains([]string{"Admit", "Bound", "Depth", "Offset", "OffsetsOf", "Partners", "Producers", "Unleased"}, method) { // viewers may look
 			require.ErrorContains(t, invoke(t, op, viewer), "ada has the role viewer", name)
 		}
 	}

@@ -21,11 +21,12 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
-		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
+		"cooperative-sticky", "metaq-bom", "metaq-authority", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
 		"heart-beat", "reply-to", "content-type", "content-encoding", "correlation-id", "user-id", "app-id", "amqp-message-id", "client-individual",
 		"prefetch-count", "auto-delete", "receipt-id", // STOMP's
-		"drop-head", "reject-publish", "reject-publish-dlx", "message-id", "alternate-exchange", "all-with-x", "any-with-x",
+		"drop-head", "reject-publish", "reject-publish-dlx", "message-id", "alternate-exchange", "all-with-x", "any-with-x", "client-local",
+		"delivery-limit", "message-ttl", "max-length", "max-length-bytes", "dead-letter-exchange", "dead-letter-routing-key", "spring-boot-starter-jms",
 	}
 	ci, err := os.ReadFile("../../.ci/run")
 	require.NoError(t, err)
