@@ -3,6 +3,7 @@
 package daemon
 
 import (
+	"errors"
 	"runtime"
 	"syscall"
 	"time"
@@ -12,9 +13,12 @@ import (
 )
 
 const (
-	// nap bounds how long the garbage collector waits for the spare processor if its signal does not arrive.
-	nap = 10 * time.Millisecond
-	// A process is busy while its threads go to sleep more often than busySwitches in a busyPeriod. Keeping the spare processor causes about 100 of them.
+	// nap bounds how long the garbage collector waits for the spare processor if its signal does not arrive. It is below the 10 ms after
+	// which the monitor thread sends that signal too.
+	nap = 8 * time.Millisecond
+	// collectionTime is how long the spare processor is given back for a garbage collection, which would otherwise wait for it again and again.
+	collectionTime = 20 * time.Millisecond
+	// A process is busy while its threads go to sleep more often than busySwitches in a busyPeriod. Keeping the spare processor causes about 120 of them.
 	busyPeriod, busySwitches = 200 * time.Millisecond, 400
 )
 
@@ -57,6 +61,8 @@ func contextSwitches() int64 {
 func occupyProcessor(d time.Duration) {
 	pause := syscall.NsecToTimespec(int64(nap))
 	for end := time.Now().Add(d); time.Now().Before(end); runtime.Gosched() {
-		_, _, _ = syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&pause)), 0, 0) // a signal may end it early
+		if _, _, err := syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&pause)), 0, 0); errors.Is(err, syscall.EINTR) {
+			time.Sleep(collectionTime)
+		}
 	}
 }
