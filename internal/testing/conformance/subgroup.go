@@ -137,7 +137,7 @@ func (s suite) TestAPopLeavesWhatAnotherMemberWants(t *testing.T) {
 		r.untilWaiting(1)
 		require.Len(t, next.pop("G", "T", popTags("b")), 1)
 		got := poppedOf(t, wait(t, waiting))
-		if cold && len(got) == 0 { // it is told to ask again
+		if len(got) == 0 { // it is told to ask again: it needs the disk, or its entry has reached the log before that of the other member
 			got = old.pop("G", "T", popTags("a"))
 		}
 		require.Len(t, got, 1)
