@@ -4,7 +4,7 @@
 name: metaq-cluster
 
 x-node: &node
-  image: ${METAQ_IMAGE:-metaq:0.1.0-dev}
+  image: ${METAQ_IMAGE:-metaq:1.0.0}
   restart: unless-stopped
   stop_grace_period: 30s
 

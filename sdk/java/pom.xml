@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.metaq</groupId>
   <artifactId>metaq-parent</artifactId>
-  <version>0.1.0-SNAPSHOT</version>
+  <version>1.0.0</version>
   <packaging>pom</packaging>
   <name>MetaQ libraries</name>
   <description>Libraries around RocketMQ's official Java clients</description>

@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.metaq</groupId>
     <artifactId>metaq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>1.0.0</version>
   </parent>
   <artifactId>metaq-core</artifactId>
   <name>MetaQ core</name>

@@ -5,7 +5,7 @@
   <parent>
     <groupId>io.metaq</groupId>
     <artifactId>metaq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>1.0.0</version>
     <relativePath>../../../sdk/java</relativePath>
   </parent>
   <artifactId>test-spring</artifactId>

@@ -13,7 +13,7 @@
     <dependency>
       <groupId>io.metaq</groupId>
       <artifactId>metaq-xa</artifactId>
-      <version>0.1.0-SNAPSHOT</version>
+      <version>1.0.0</version>
     </dependency>
     <dependency>
       <groupId>org.jboss.narayana.jta</groupId>

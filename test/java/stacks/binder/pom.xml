@@ -5,7 +5,7 @@
   <parent>
     <groupId>io.metaq</groupId>
     <artifactId>test-stacks</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>1.0.0</version>
   </parent>
   <artifactId>test-binder</artifactId>
   <properties>
