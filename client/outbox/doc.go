@@ -21,6 +21,18 @@
 //
 // Messages without an OrderKey are sent in no particular order. An outbox is not a queue for consumers.
 //
+// # Failing topics
+//
+// The relays of Go and Java use the same two cursors. One reads new messages, and moves past rows that cannot be sent. The other, the retry
+// scan, reads those rows, 5,000 at a time. Between two scans the relay pauses nine times as long as the last one has worked without
+// success: from 1 s to [Rest].
+//
+//   - When 32 first attempts of a topic fail in a row, each retry scan probes the topic with a small batch, until one succeeds.
+//   - When 500 retries of a topic fail in a row, the next retry scan continues with the topic's other failed keys.
+//   - When a send has no answer after 1 s, its batch ends and releases its partitions. A topic with 500 such sends starts no more.
+//   - A backlog that leaves slowly, or fails in part, is sent by the retry scan, which shares the time equally with new messages.
+//   - While rows are stuck, a transaction that commits after 1,000 newer rows is found by the next retry scan.
+//
 // # Main types
 //
 // [Outbox] sends the messages. [Store] persists them, and has two implementations: outboxsql.Store and outboxfile.Store. The stored

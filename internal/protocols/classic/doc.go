@@ -17,4 +17,24 @@
 //
 // The other protocols pass messages through package gateway, which chooses shards and finds their leaders. This package bypasses the
 // gateway, because classic clients choose the shard themselves, and because this protocol carries the most load.
+//
+// # Differences from Apache RocketMQ on the wire
+//
+// docs/reference/compat.md has the differences that a user can meet. RocketMQ's clients do not notice these:
+//
+//   - A request with a binary header gets a binary header, where Apache answers in JSON.
+//   - IS_SUB_CHANGE in the answer to a v2 heartbeat is true only if it omits subscriptions that this connection has not sent.
+//   - The progress of all groups (317) leaves out those without offsets or members.
+//   - The requests from 30001 on are MetaQ's own, and Apache answers them with code 3. internal/transport/protocol/defs/metaq.def lists
+//     them, and docs/reference/xa.md describes those of XA.
+//
+// The Go client and the metaq commands also use these fields:
+//
+//   - metaqIds in a request for configurations (21, 201, 351) adds metaqId to each, and metaqStoredQueues to a topic's. An export thereby
+//     notices a new topic, and queues that it cannot read.
+//   - metaqMerge in a batch gives its members the properties of single messages. It is refused (13) if the topic treats those otherwise.
+//     metaqMergeBytes in the answer to a send is the size for such a batch, from 16 to 128 KiB.
+//   - metaqQueues in such a batch gives each member its own queue, and metaqOffsets in the answer has their offsets. Apache refuses that
+//     batch, because its header names no valid queue.
+//   - metaqPacked in a pull allows packed records in the answer, each of which refers to the last classic one: see docs/formats/entries.md.
 package classic
