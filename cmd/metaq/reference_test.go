@@ -24,21 +24,31 @@ import (
 var updateReference = flag.Bool("update-reference", false, "write the commands into docs/reference/commands.md")
 
 func TestReferenceIsCurrent(t *testing.T) {
+	const section = "## %s\n\n| Command | Purpose | Flags |\n| --- | --- | --- |\n%s"
 	var sections []string
+	var singles strings.Builder
 	for _, top := range newRoot(nil, nil).Commands() {
-		if top.Hidden {
-			continue
+		switch rows := referenceRows(top); {
+		case top.Hidden:
+		case len(rows) == 1:
+			singles.WriteString(rows[0])
+		default:
+			sections = append(sections, fmt.Sprintf(section, top.Name(), strings.Join(rows, "")))
 		}
-		var rows strings.Builder
-		walk(top, func(c *cobra.Command) {
-			if !c.HasSubCommands() && !c.Hidden {
-				fmt.Fprintf(&rows, "| `%s %s` | %s | %s |\n", c.Parent().CommandPath(), c.Use, c.Short, strings.Join(ownFlags(c), " "))
-			}
-		})
-		example := strings.TrimSpace(strings.ReplaceAll(top.Example, "\n  ", "\n"))
-		sections = append(sections, fmt.Sprintf("## %s\n\n| Command | Purpose | Flags |\n| --- | --- | --- |\n%s\n```sh\n%s\n```\n", top.Name(), &rows, example))
 	}
+	sections = slices.Insert(sections, 0, fmt.Sprintf(section, "The server and other single commands", &singles))
 	doctest.Generated(t, "docs/reference/commands.md", "commands", strings.Join(sections, "\n"), *updateReference)
+}
+
+// referenceRows returns a row of a table for each command at or below top.
+func referenceRows(top *cobra.Command) (rows []string) {
+	walk(top, func(c *cobra.Command) {
+		if !c.HasSubCommands() && !c.Hidden {
+			use := strings.ReplaceAll(c.Use, "|", `\|`) // it would end the cell
+			rows = append(rows, fmt.Sprintf("| `%s %s` | %s | %s |\n", c.Parent().CommandPath(), use, c.Short, strings.Join(ownFlags(c), " ")))
+		}
+	})
+	return rows
 }
 
 // ownFlags lists a command's flags, without those that the page explains once for all commands.

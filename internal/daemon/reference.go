@@ -16,7 +16,7 @@ func Reference() string {
 			fmt.Fprintf(&b, "\n## %s\n\n| Setting | Default | Range | Description | RocketMQ key |\n| --- | --- | --- | --- | --- |\n", group)
 		}
 		help := t.Help
-		if t.Unit != "" && t.Unit != "bytes" {
+		if t.Unit != "" && t.Unit != "bytes" && t.Unit != portUnit { // the page explains sizes and ports once
 			help += " (" + t.Unit + ")"
 		}
 		if t.Reloadable {
@@ -27,14 +27,27 @@ func Reference() string {
 	return strings.TrimPrefix(b.String(), "\n")
 }
 
-// ForeignReference returns a Markdown table of the RocketMQ keys that map to no setting.
+// ForeignReference returns Markdown tables of the RocketMQ keys that map to no setting. It leaves out those that are merely not needed,
+// which the log and `metaq doctor` explain.
 func ForeignReference() string {
 	var b strings.Builder
-	b.WriteString("| Keys | Result |\n| --- | --- |\n")
-	for _, row := range foreignRows() {
-		fmt.Fprintf(&b, "| %s | %s |\n", code(row.keys...), row.text)
+	b.WriteString("These keys prevent the start, unless their value is harmless, as in `enableDLegerCommitLog=false`:\n\n")
+	writeForeign(&b, guarded, "Reason")
+	b.WriteString("\nThese keys move or bound data in RocketMQ. They are ignored, with a warning unless they have RocketMQ's default:\n\n")
+	writeForeign(&b, warned, "In MetaQ")
+	var applied []string
+	for _, row := range foreignRows(passed) {
+		applied = append(applied, row.keys...)
 	}
+	fmt.Fprintf(&b, "\nThe name server applies these as RocketMQ's does: %s.\n", code(applied...))
 	return b.String()
+}
+
+func writeForeign(b *strings.Builder, v verdict, column string) {
+	fmt.Fprintf(b, "| Keys | %s |\n| --- | --- |\n", column)
+	for _, row := range foreignRows(v) {
+		fmt.Fprintf(b, "| %s | %s |\n", code(row.keys...), row.reason)
+	}
 }
 
 func code(words ...string) string {
@@ -48,33 +61,22 @@ func code(words ...string) string {
 }
 
 type foreignRow struct {
-	keys []string
-	text string
+	keys   []string
+	reason string
 }
 
-// foreignRows joins keys with the same verdict and reason, refused ones first.
-func foreignRows() (rows []foreignRow) {
-	for _, v := range []verdict{guarded, warned, passed, unneeded} {
-		for _, f := range foreignTables {
-			if f.verdict != v {
-				continue
-			}
-			text := "Ignored: " + f.reason
-			switch v {
-			case guarded:
-				text = "Rejected unless harmless: " + f.reason
-			case warned:
-				text = "Ignored, with a warning unless it has RocketMQ's default: " + f.reason
-			case passed:
-				text = "Applied to the name server, as in RocketMQ"
-			}
-			i := slices.IndexFunc(rows, func(r foreignRow) bool { return r.text == text })
-			if i < 0 {
-				i = len(rows)
-				rows = append(rows, foreignRow{text: text})
-			}
-			rows[i].keys = append(rows[i].keys, f.key)
+// foreignRows joins the keys of a verdict that have the same reason.
+func foreignRows(v verdict) (rows []foreignRow) {
+	for _, f := range foreignTables {
+		if f.verdict != v {
+			continue
 		}
+		i := slices.IndexFunc(rows, func(r foreignRow) bool { return r.reason == f.reason })
+		if i < 0 {
+			i = len(rows)
+			rows = append(rows, foreignRow{reason: f.reason})
+		}
+		rows[i].keys = append(rows[i].keys, f.key)
 	}
 	return rows
 }

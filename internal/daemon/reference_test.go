@@ -23,7 +23,11 @@ func TestReferenceNamesEverything(t *testing.T) {
 	for _, row := range Table {
 		require.Contains(t, text, "| `"+row.Name+"` |")
 	}
-	for key := range foreignKeys {
-		require.Contains(t, text, "`"+key+"`")
+	for key, f := range foreignKeys {
+		if f.verdict == unneeded {
+			require.NotEmpty(t, f.reason, "the log has to explain %s", key)
+		} else {
+			require.Contains(t, text, "`"+key+"`")
+		}
 	}
 }

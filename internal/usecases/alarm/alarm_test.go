@@ -35,13 +35,13 @@ var update = flag.Bool("update", false, "write the kinds into docs/reference/ala
 
 func TestReferenceIsCurrent(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("| Kind | Subject | Above | For | Severity | Meaning and next step |\n| --- | --- | --- | --- | --- | --- |\n")
+	b.WriteString("| Kind | Subject | Above | For | Severity | Meaning |\n| --- | --- | --- | --- | --- | --- |\n")
 	for _, k := range kinds {
 		above := ""
 		if k.Unit != "" {
 			above = fmt.Sprint(k.threshold, " ", k.Unit)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %d s | %s | %s %s |\n", k.Kind, k.SubjectKind, above, k.forSeconds, k.severity, k.Meaning, k.Next)
+		fmt.Fprintf(&b, "| %s | %s | %s | %d s | %s | %s |\n", k.Kind, k.SubjectKind, above, k.forSeconds, k.severity, k.Meaning)
 	}
 	doctest.Generated(t, "docs/reference/alarms.md", "alarms", b.String(), *update)
 }

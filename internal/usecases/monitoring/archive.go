@@ -14,6 +14,7 @@ func archiveFamilies() []family {
 		return family{heading: aboutArchive, name: name, help: help, kind: counter, shard: true, value: func(s *scrape) float64 { return float64(of(s.broker.Archive).Load()) }}
 	}
 	topics := perTopic("metaq_topic_archive_bytes", gauge, "Bytes of a topic in the archive, for the metrics-top largest topics.", func(t *sample.Topic) int64 { return t.ArchiveBytes })
+	topics.heading = aboutArchive
 	return []family{
 		topics,
 		now(aboutArchive, "metaq_retained_bytes", "Bytes that the shard's topics which outlive the log without an archive take on this disk, or are going to.",
