@@ -26,6 +26,8 @@ SKIP     :=
 # Many tests wait for elections and timers, so one package more runs than there are processors.
 TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
+# All files of a release have the time of its commit.
+COMMITTED  = $(shell git log -1 --no-show-signature --format=%ct)
 
 .DEFAULT_GOAL := help
 .PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare compare-main profile fuzz lint vulnerabilities site tidy dist clean always
@@ -137,15 +139,20 @@ tidy: ## go mod tidy in each module of go.work, and in test/compare
 	$(GO) list -m -f '{{.Dir}}' | xargs -I{} $(GO) -C {} mod tidy
 	GOWORK=off $(GO) -C test/compare mod tidy
 
-dist: build bin/dist $(PLATFORMS:%=bin/%/metaq) ## archives, packages and images for PLATFORMS, with checksums, in dist/
+dist: build bin/dist bin/java $(PLATFORMS:%=bin/%/metaq) ## a release in dist/: archives, packages and images for PLATFORMS, the chart and the Java libraries (needs git, a JDK 17 and Maven)
 	rm -rf dist
-	bin/dist -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(foreach p,$(PLATFORMS),$(p)=bin/$(p)/metaq)
+	bin/dist -version '$(VERSION)' -time $(COMMITTED) -java bin/java $(foreach p,$(PLATFORMS),$(p)=bin/$(p)/metaq)
 
 bin/dist: always
 	GOWORK=off $(GO) -C tools/dist build -o ../../$@
 
+bin/java: always
+	rm -rf $@
+	sdk/java/dist $(firstword $(subst +, ,$(VERSION))) $@ --quiet -Dproject.build.outputTimestamp=$(COMMITTED)
+
+# The program has the libraries that go.mod names, and nothing of the builder's settings or of the state of the clone.
 bin/%/metaq: always
-	GOOS=$(*D) GOARCH=$(*F) $(BUILD) -trimpath -o $@ ./cmd/metaq
+	GOFLAGS=$$(GOFLAGS=-buildvcs=false scripts/goflags) GOWORK=off GOAMD64=v1 GOARM64=v8.0 GOOS=$(*D) GOARCH=$(*F) $(BUILD) -o $@ ./cmd/metaq
 
 clean: ## remove what the targets above built (never ./data)
 	rm -rf bin dist

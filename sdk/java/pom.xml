@@ -162,6 +162,8 @@
               <detectOfflineLinks>false</detectOfflineLinks>
               <detectJavaApiLink>false</detectJavaApiLink>
               <notimestamp>true</notimestamp>
+              <!-- The pages of uses are written in the file system's order, and the last one changes the labels of links in the index. -->
+              <use>false</use>
               <quiet>true</quiet>
               <bottom>Licensed under the Apache License, Version 2.0.</bottom>
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>

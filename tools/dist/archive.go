@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"strings"
 	"time"
 )
 
@@ -20,36 +21,78 @@ type file struct {
 	content []byte
 }
 
-// archived returns the program, its licence and its manual, below one folder.
-func (t *target) archived(programName string) ([]file, error) {
-	program, err := os.ReadFile(t.program)
+// tracked returns the repository's files at or below the paths, in git's order. Files that git does not know, such as secrets, stay out.
+func tracked(paths ...string) ([]file, error) {
+	names, err := output("git", append([]string{"ls-files", "-z", "--"}, paths...)...)
 	if err != nil {
 		return nil, err
 	}
-	files := []file{{name: path.Join(t.name(), programName), mode: 0o755, content: program}}
-	for _, root := range []string{"LICENSE", "README.md", "README.zh-CN.md", "SECURITY.md", "docs", "deploy"} {
-		err := fs.WalkDir(os.DirFS("."), root, func(name string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
-				return err
-			}
-			content, err := os.ReadFile(name)
-			files = append(files, file{name: path.Join(t.name(), name), mode: 0o644, content: content})
-			return err
-		})
+	var files []file
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
+		content, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
+		files = append(files, file{name: name, mode: 0o644, content: content})
 	}
 	return files, nil
 }
 
-func (t *target) writeTar(w io.Writer) error {
-	files, err := t.archived("metaq")
+// moved replaces the folder from at the beginning of each name.
+func moved(files []file, from, to string) []file {
+	for i, f := range files {
+		files[i].name = path.Join(to, strings.TrimPrefix(f.name, from))
+	}
+	return files
+}
+
+// archiveWriter returns the writer of an archive that has the program, its licences and its manual, below one folder.
+func (t *target) archiveWriter(programName string, write func(io.Writer, []file, time.Time) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		program, err := os.ReadFile(t.program)
+		if err != nil {
+			return err
+		}
+		files, err := tracked("LICENSE", "README.md", "README.zh-CN.md", "SECURITY.md", "docs", "deploy")
+		if err != nil {
+			return err
+		}
+		files = append(files, file{name: licencesFile, mode: 0o644, content: t.licences()}, file{name: programName, mode: 0o755, content: program})
+		return write(w, moved(files, "", t.name()), t.time)
+	}
+}
+
+// writeChart packs the Helm chart. `helm package` would add the present time.
+func (r *release) writeChart(w io.Writer) error {
+	const folder = "deploy/helm/metaq"
+	files, err := tracked(folder, "LICENSE")
 	if err != nil {
 		return err
 	}
+	return writeTarGz(w, moved(files, folder, "metaq"), r.time)
+}
+
+// writeJava packs the Maven repository that sdk/java/dist has made.
+func (r *release) writeJava(w io.Writer) error {
+	var files []file
+	repository := os.DirFS(r.java)
+	err := fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := fs.ReadFile(repository, name)
+		files = append(files, file{name: name, mode: 0o644, content: content})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return writeZip(w, files, r.time)
+}
+
+func writeTarGz(w io.Writer, files []file, modified time.Time) error {
 	compressed := gzip.NewWriter(w)
-	return errors.Join(writeTar(compressed, files, t.time), compressed.Close())
+	return errors.Join(writeTar(compressed, files, modified), compressed.Close())
 }
 
 func writeTar(w io.Writer, files []file, modified time.Time) error {
@@ -66,14 +109,10 @@ func writeTar(w io.Writer, files []file, modified time.Time) error {
 	return archive.Close()
 }
 
-func (t *target) writeZip(w io.Writer) error {
-	files, err := t.archived("metaq.exe")
-	if err != nil {
-		return err
-	}
+func writeZip(w io.Writer, files []file, modified time.Time) error {
 	archive := zip.NewWriter(w)
 	for _, f := range files {
-		header := zip.FileHeader{Name: f.name, Method: zip.Deflate, Modified: t.time}
+		header := zip.FileHeader{Name: f.name, Method: zip.Deflate, Modified: modified}
 		header.SetMode(fs.FileMode(f.mode))
 		member, err := archive.CreateHeader(&header)
 		if err == nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -20,10 +19,12 @@ import (
 // imageUser is the ID of the user and of the group that run the server. The Helm chart has it too.
 const imageUser = 65532
 
+const rootsNotice = rule + "/etc/ssl/certs/ca-certificates.crt\n\n" +
+	"These are the root certificates of Mozilla's NSS, under the Mozilla Public License 2.0: https://mozilla.org/MPL/2.0/\n"
+
 // writeImage writes a container image in the form that `docker load` takes.
 func (t *target) writeImage(w io.Writer) error {
-	release, _, _ := strings.Cut(t.version, "+") // a tag cannot hold the commit behind a plus
-	tag, err := name.NewTag("metaq:" + release)
+	tag, err := name.NewTag("metaq:" + t.number()) // a tag cannot hold a plus
 	if err != nil {
 		return err
 	}
@@ -76,6 +77,7 @@ func (t *target) imageLayer() (v1.Layer, error) {
 	var layer bytes.Buffer
 	err = writeTar(&layer, []file{
 		{name: "LICENSE", mode: 0o644, content: licence},
+		{name: licencesFile, mode: 0o644, content: append(t.licences(), rootsNotice...)},
 		{name: "data/", mode: 0o750, owner: imageUser},
 		{name: "etc/", mode: 0o755},
 		{name: "etc/group", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:\nmetaq:x:%d:\n", imageUser)},

@@ -2,6 +2,8 @@ package main
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/deb" // registers the format
@@ -10,8 +12,11 @@ import (
 
 // packageWriter returns the writer of a package in a format of nfpm.
 func (t *target) packageWriter(format string) func(io.Writer) error {
-	variables := map[string]string{"VERSION": t.version, "ARCH": t.arch, "PROGRAM": t.program, "COMPLETIONS": t.completions}
+	variables := map[string]string{"VERSION": t.version, "ARCH": t.arch, "PROGRAM": t.program, "GENERATED": t.generated}
 	return func(w io.Writer) error {
+		if err := os.WriteFile(filepath.Join(t.generated, licencesFile), t.licences(), 0o644); err != nil {
+			return err
+		}
 		config, err := nfpm.ParseFileWithEnvMapping("deploy/package/nfpm.yaml", func(name string) string { return variables[name] })
 		if err != nil {
 			return err
