@@ -11,6 +11,7 @@ services:
       # Clients on the host come through these ports, and are told 127.0.0.1. Other containers use metaq:9876 and metaq:9092.
       METAQ_EXTERNAL_PORTS: nameserver=19876,kafka=19092
       METAQ_ADVERTISE: 127.0.0.1
+      METAQ_TLS_SELF_SIGNED: "true" # most clients for gRPC use TLS by default
       METAQ_HTTP_HOSTS: metaq
       METAQ_KAFKA_PORT: "9092"
       METAQ_AMQP_PORT: "5672"

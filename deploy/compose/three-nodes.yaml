@@ -12,6 +12,7 @@ x-settings: &settings
   METAQ_JOIN: metaq-1:10911,metaq-2:10911,metaq-3:10911
   METAQ_CLUSTER_SECRET: ${METAQ_CLUSTER_SECRET:?set it to a long random text}
   METAQ_ALLOW_ANONYMOUS: "true" # the ports are published on loopback only
+  METAQ_TLS_SELF_SIGNED: "true" # most clients for gRPC use TLS by default
   METAQ_KAFKA_PORT: "9092"
   METAQ_AMQP_PORT: "5672"
   METAQ_STOMP_PORT: "61613"
