@@ -100,7 +100,7 @@ func startNodesBehind(t *testing.T, i *image, n *network, balancer host) (nodes 
 	for _, c := range nodes {
 		c.start()
 	}
-	require.Eventually(t, func() bool { return survivesAFailure(nodes[0]) }, patience, poll)
+	require.Eventually(t, func() bool { return survivesAFailure(nodes[0].tryMetaq) }, patience, poll)
 	return nodes
 }
 

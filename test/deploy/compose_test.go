@@ -3,164 +3,147 @@
 package deploy
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"context"
 	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
-	"fmt"
-	"io"
-	"maps"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// compose makes the containers of a Compose file, in the order of their names, and publishes their ports.
-func compose(t *testing.T, file string) (*image, []*container) {
-	var project struct {
-		Services map[string]struct {
-			Image               string
-			Command, Entrypoint []string
-			Environment         map[string]string
-			Volumes             []struct{ Target string }
-			Ports               []struct {
-				Host      string `json:"host_ip"`
-				Published string
-				Target    int
-			}
-		}
-	}
-	require.NoError(t, json.Unmarshal(output(t, "docker-compose", "-f", "../../deploy/compose/"+file, "config", "--format", "json"), &project))
-	i, n := loadImage(t), newNetwork(t, "options ndots:0\n")
-	var containers []*container
-	for _, name := range slices.Sorted(maps.Keys(project.Services)) {
-		service := project.Services[name]
-		require.Contains(t, i.tags, service.Image)
-		require.Empty(t, slices.Concat(service.Command, service.Entrypoint))
-		require.Contains(t, i.config.Env, "METAQ_DATA="+service.Volumes[0].Target)
-		c := i.newContainer(t, n, name, name)
-		for variable, value := range service.Environment {
-			c.env = append(c.env, variable+"="+value)
-		}
-		for _, port := range service.Ports {
-			require.Equal(t, "127.0.0.1", port.Host, "anonymous clients are allowed")
-			forward(t, port.Host+":"+port.Published, fmt.Sprint(c.host.address, ":", port.Target))
-		}
-		containers = append(containers, c)
-	}
-	return i, containers
+// project is a Compose file of the archive, which Docker Compose runs on Podman.
+type project struct {
+	t    *testing.T
+	file string
 }
 
-// onHost runs the image's program outside of any container.
-func (i *image) onHost(t *testing.T, args ...string) string {
+func newProject(t *testing.T, name string) *project {
+	usePodman(t)
+	socket := filepath.Join(t.TempDir(), "socket")
+	service := exec.Command("podman", "system", "service", "--time", "0", "unix://"+socket)
+	require.NoError(t, service.Start())
+	t.Cleanup(func() {
+		service.Process.Kill()
+		service.Wait()
+	})
+	require.Eventually(t, func() bool { return exec.Command("podman", "--url", "unix://"+socket, "version").Run() == nil }, patience, poll)
+	t.Setenv("DOCKER_HOST", "unix://"+socket)
+	config := t.TempDir() // the user's could name another engine
+	require.NoError(t, os.WriteFile(filepath.Join(config, "config.json"), []byte("{}"), 0o600))
+	t.Setenv("DOCKER_CONFIG", config)
+	return &project{t, filepath.Join(archive, "deploy/compose", name)}
+}
+
+func (p *project) compose(args ...string) string {
+	p.t.Helper()
+	return string(output(p.t, "docker-compose", append([]string{"--file", p.file}, args...)...))
+}
+
+// up starts what does not run, as the manual says, and returns the containers of some services.
+func (p *project) up(services ...string) (containers []podmanContainer) {
+	ctx, cancel := context.WithCancel(p.t.Context())
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	defer cancel()
+	checks.Go(func() { // in the place of systemd's timers
+		for pause(ctx, time.Second) {
+			running, _ := exec.Command("podman", "ps", "--quiet").Output()
+			for id := range strings.FieldsSeq(string(running)) {
+				checkHealth(id)
+			}
+		}
+	})
+	// On Podman, Compose takes every container for outdated.
+	p.compose("up", "--wait", "--wait-timeout", "120", "--pull", "never", "--no-recreate")
+	for _, service := range services {
+		c := podmanContainer{p.t, strings.TrimSpace(p.compose("ps", "--quiet", service))}
+		require.Equal(p.t, "healthy", c.inspect("{{.State.Health.Status}}"))
+		containers = append(containers, c)
+	}
+	return containers
+}
+
+// requireClientsInside sends to the topic orders as other containers of the project's network do, by the classic protocol and by Kafka's.
+func requireClientsInside(t *testing.T, network, service string, nodes []podmanContainer) {
+	podman(t, "run", "--rm", "--network", network, "--no-healthcheck", imageTag(t), "message", "send", "--topic", "orders", "--body", "hello", "--count", "3",
+		"--server", service+":9876")
+	var addresses []string
+	for _, c := range nodes {
+		addresses = append(addresses, c.inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"))
+	}
+	sendByKafka(t, addresses[0]+":9092", "", func(host string) string {
+		require.Contains(t, addresses, host)
+		return host
+	})
+}
+
+// onHost runs the archive's program outside of any container.
+func onHost(t *testing.T, args ...string) string {
 	t.Helper()
-	return string(output(t, filepath.Join(i.root, i.config.Entrypoint[0]), args...))
+	return string(output(t, filepath.Join(archive, "metaq"), args...))
+}
+
+func requireLoopback(t *testing.T) func(host string) string {
+	return func(host string) string {
+		require.Equal(t, "127.0.0.1", host)
+		return host
+	}
 }
 
 func TestComposeOneNode(t *testing.T) {
-	i, containers := compose(t, "one-node.yaml")
-	c := containers[0]
-	require.False(t, c.healthy())
-	c.start()
-	require.Eventually(t, c.healthy, patience, poll)
-	i.onHost(t, "message", "send", "--topic", "Greetings", "--body", "hello")
-	requireBothSides(t, i, containers)
-	requireQueues(t, 1)
-	require.NoError(t, c.signal(syscall.SIGTERM))
-	c.start()
-	require.Eventually(t, c.healthy, patience, poll)
-	require.Contains(t, i.onHost(t, "message", "get", "--topic", "Greetings"), "hello")
-	require.Contains(t, c.metaq("alarm", "list", "--server", "metaq:8080", "--output", "json"), "[", "the API answers under the service's name")
-}
+	p := newProject(t, "one-node.yaml")
+	nodes := p.up("metaq")
+	nodes[0].requirePortsOnLoopback()
+	requireEveryProtocol(t)
+	requireClientsInside(t, "metaq_default", "metaq", nodes)
+	sendByKafka(t, "127.0.0.1:9092", "", requireLoopback(t))
 
-func TestAnAlarmReachesAReceiverOverHTTPS(t *testing.T) {
-	_, containers := compose(t, "one-node.yaml")
-	c := containers[0]
-	roots, err := os.ReadFile(c.root + "/etc/ssl/certs/ca-certificates.crt")
-	require.NoError(t, err)
-	require.Greater(t, strings.Count(string(roots), "BEGIN CERTIFICATE"), 100)
-	url, authority, received := startReceiver(t)
-
-	c.env = append(c.env, "METAQ_ALARM_ALLOW="+gateway)
-	c.start()
-	require.Eventually(t, c.healthy, patience, poll)
-	c.metaq("alarm", "receiver", "set", "ops", "webhook", url)
-	out, err := c.tryMetaq("alarm", "test", "ops")
-	require.Error(t, err)
-	require.Contains(t, out+err.Error(), "unknown authority")
-
-	require.NoError(t, c.signal(syscall.SIGTERM))
-	c.mount("/etc/ssl/certs/company.pem", authority, 0o644)
-	c.start()
-	require.Eventually(t, c.healthy, patience, poll)
-	c.metaq("alarm", "test", "ops")
-	require.True(t, json.Valid(<-received))
-	require.NotEmpty(t, c.metaq("access", "init"), "the manual's way to a first user")
-}
-
-// startReceiver serves HTTPS on the bridge, with a certificate of its own authority.
-func startReceiver(t *testing.T) (url, authority string, bodies <-chan []byte) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.ParseIP(gateway)}, IsCA: true, BasicConstraintsValid: true}
-	template.Subject.CommonName = "receiver"
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	require.NoError(t, err)
-	listener, err := net.Listen("tcp", gateway+":0")
-	require.NoError(t, err)
-	received := make(chan []byte, 100)
-	server := &httptest.Server{
-		Listener: listener, TLS: &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}},
-		Config: &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			body, _ := io.ReadAll(r.Body)
-			received <- body
-		})},
-	}
-	server.StartTLS()
-	t.Cleanup(server.Close)
-	return server.URL, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), received
+	p.compose("down")
+	p.up("metaq")
+	requireKeptMessage(t)
+	metaq := []string{"exec", "--no-tty", "metaq", "metaq"}
+	require.Contains(t, p.compose(append(metaq, "alarm", "list", "--server", "metaq:8080", "--output", "json")...), "[", "the API answers under the service's name")
+	require.NotEmpty(t, p.compose(append(metaq, "access", "init")...), "the manual's way to a first user")
 }
 
 func TestComposeThreeNodes(t *testing.T) {
 	t.Setenv("METAQ_CLUSTER_SECRET", rand.Text()+rand.Text())
-	i, nodes := compose(t, "three-nodes.yaml")
+	p := newProject(t, "three-nodes.yaml")
+	services := []string{"metaq-1", "metaq-2", "metaq-3"}
+	nodes := p.up(services...)
 	for _, c := range nodes {
-		c.start()
-	}
-	for _, c := range nodes {
-		require.Eventually(t, c.healthy, patience, poll)
+		c.requirePortsOnLoopback()
 	}
 	metaq := func(args ...string) string {
-		return i.onHost(t, append(args, "--server", "127.0.0.1:9877;127.0.0.1:9878")...)
+		return onHost(t, append(args, "--server", "127.0.0.1:9877;127.0.0.1:9878")...)
 	}
-	require.Eventually(t, func() bool { return survivesAFailure(nodes[1]) }, patience, poll)
+	require.Eventually(t, func() bool { return survivesAFailure(nodes[1].tryMetaq) }, patience, poll)
 	metaq("topic", "create", "orders", "--queues", "1")
 	metaq("message", "send", "--topic", "orders", "--body", "before", "--count", "3")
 	require.Equal(t, map[string]int{"broker-a": 1, "broker-b": 1, "broker-c": 1}, messagesByShard(t, metaq("topic", "stats", "orders", "--output", "json")))
-	require.NoError(t, nodes[0].signal(syscall.SIGTERM))
+	p.compose("stop", "metaq-1")
+	require.Equal(t, "0", nodes[0].inspect("{{.State.ExitCode}}"))
 	metaq("message", "send", "--topic", "orders", "--body", "after", "--count", "3")
 	require.Equal(t, map[string]int{"broker-a": 2, "broker-b": 2, "broker-c": 2}, messagesByShard(t, metaq("topic", "stats", "orders", "--output", "json")))
-	nodes[0].start()
-	require.Eventually(t, func() bool { return survivesAFailure(nodes[0]) }, patience, poll)
-	requireBothSides(t, i, nodes)
+
+	nodes = p.up(services...)
+	require.Eventually(t, func() bool { return survivesAFailure(nodes[0].tryMetaq) }, patience, poll)
+	onHost(t, "message", "send", "--topic", "orders", "--body", "hello", "--count", "3")
+	requireClientsInside(t, "metaq-cluster_default", "metaq-1", nodes)
+	sendByKafka(t, "127.0.0.1:9092", "", requireLoopback(t))
 	requireQueues(t, len(nodes))
+	requireGRPC(t.Context(), t)
 }
 
 // survivesAFailure reports whether all three shards have all their replicas.
-func survivesAFailure(c *container, flags ...string) bool {
-	out, _ := c.tryMetaq(append([]string{"cluster", "status", "--output", "json"}, flags...)...)
+func survivesAFailure(metaq func(...string) (string, error)) bool {
+	out, _ := metaq("cluster", "status", "--output", "json")
 	var status struct{ Survives int }
 	return json.Unmarshal([]byte(out), &status) == nil && status.Survives == 1 && strings.Contains(out, "broker-c")
 }

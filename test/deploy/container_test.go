@@ -24,11 +24,10 @@ type image struct {
 	config struct {
 		User                 string
 		Entrypoint, Cmd, Env []string
-		Healthcheck          struct{ Test []string }
 	}
 }
 
-func loadImage(t *testing.T) *image { return loadImageFile(t, os.Getenv("METAQ_IMAGE_FILE")) }
+func loadImage(t *testing.T) *image { return loadImageFile(t, imageFile) }
 
 func loadImageFile(t *testing.T, file string) *image {
 	var manifest []struct {
@@ -46,6 +45,7 @@ func loadImageFile(t *testing.T, file string) *image {
 }
 
 // container has only the image's files, and runs its programs in a user namespace as the image's user.
+// It stands in for a runtime where the test owns the network: in pods, and behind balancers.
 type container struct {
 	t        *testing.T
 	image    *image
@@ -155,10 +155,4 @@ func (c *container) metaq(args ...string) string {
 	out, err := c.tryMetaq(args...)
 	require.NoError(c.t, err, "metaq %v: %s", args, out)
 	return out
-}
-
-// healthy runs the image's health check.
-func (c *container) healthy() bool {
-	_, err := c.exec(c.image.config.Healthcheck.Test[1:])
-	return err == nil
 }

@@ -56,15 +56,3 @@ func insideAddress(t *testing.T, nodes []*container) func(host string) string {
 		return host
 	}
 }
-
-// requireBothSides sends from the host and from the containers' network, by the classic protocol and by Kafka's.
-func requireBothSides(t *testing.T, i *image, nodes []*container) {
-	send := []string{"message", "send", "--topic", "orders", "--body", "hello", "--count", "3"}
-	i.onHost(t, send...)
-	i.newContainer(t, nodes[0].network, "client").metaq(append(send, "--server", nodes[0].name+":9876")...)
-	sendByKafka(t, "127.0.0.1:9092", "", func(host string) string {
-		require.Equal(t, "127.0.0.1", host)
-		return host
-	})
-	sendByKafka(t, nodes[0].host.address+":9092", "", insideAddress(t, nodes))
-}

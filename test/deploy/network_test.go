@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -25,8 +24,15 @@ const (
 	poll     = 50 * time.Millisecond
 )
 
+// The files under test, which the script run names.
+var (
+	archive   = os.Getenv("METAQ_ARCHIVE") // unpacked
+	imageFile = os.Getenv("METAQ_IMAGE_FILE")
+	chart     = os.Getenv("METAQ_CHART_FILE")
+)
+
 func TestMain(m *testing.M) {
-	if links, _ := net.Interfaces(); len(links) != 1 || os.Getenv("METAQ_IMAGE_FILE") == "" {
+	if links, _ := net.Interfaces(); len(links) != 1 || archive == "" {
 		fmt.Fprintln(os.Stderr, "these tests change the network: start them with test/deploy/run")
 		os.Exit(2)
 	}
@@ -120,30 +126,4 @@ func (h host) start(cmd *exec.Cmd, hostname string) error {
 		started <- err
 	}()
 	return <-started
-}
-
-// forward publishes a port, as Docker's proxy does.
-func forward(t *testing.T, from, to string) {
-	listener, err := net.Listen("tcp", from)
-	require.NoError(t, err)
-	t.Cleanup(func() { listener.Close() })
-	relay := func(a, b net.Conn) {
-		_, _ = io.Copy(a, b)
-		a.Close()
-	}
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer client.Close()
-				if server, err := net.Dial("tcp", to); err == nil {
-					go relay(server, client)
-					relay(client, server)
-				}
-			}()
-		}
-	}()
 }

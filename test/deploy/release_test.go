@@ -28,7 +28,6 @@ import (
 )
 
 const (
-	chart         = "../../deploy/helm/metaq"
 	set           = "orders-metaq"
 	outsideDomain = "mq.example.com"
 	restartPause  = 3 * time.Second
