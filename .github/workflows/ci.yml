@@ -1,9 +1,10 @@
-# Runs each stage of .ci/run on a runner of its own. CONTRIBUTING.md describes the levels.
+# Runs each stage of .ci/run on a runner of its own, and publishes the release of a tag. CONTRIBUTING.md describes both.
 name: CI
 
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
   schedule:
     - cron: "17 2 * * 1-6" # full
@@ -25,7 +26,7 @@ jobs:
   plan:
     runs-on: ubuntu-24.04
     env:
-      LEVEL: ${{ inputs.level || (github.event.schedule == '17 2 * * 0' && 'long') || (github.event.schedule && 'full') || 'gate' }}
+      LEVEL: ${{ inputs.level || (github.event.schedule == '17 2 * * 0' && 'long') || ((github.event.schedule || github.ref_type == 'tag') && 'full') || 'gate' }}
     outputs:
       level: ${{ steps.list.outputs.level }}
       stages: ${{ steps.list.outputs.stages }}
@@ -47,7 +48,7 @@ jobs:
         stage: ${{ fromJSON(needs.plan.outputs.stages) }}
     container:
       image: node:20-bookworm # Debian 12 with git and a C compiler
-      options: --privileged --init # the tests make network namespaces
+      options: --privileged --init --cgroupns=host # the tests make network namespaces and containers
     env:
       LEVEL: ${{ needs.plan.outputs.level }}
       STAGE: ${{ matrix.stage }}
@@ -67,7 +68,7 @@ jobs:
       - run: .ci/run "$LEVEL" "$STAGE"
 
   vulnerabilities:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
@@ -75,3 +76,32 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make vulnerabilities
+
+  release:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    needs: [stage, vulnerabilities]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: The tag agrees with the file VERSION
+        run: test "v$(scripts/version)" = "$GITHUB_REF_NAME"
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - run: make dist
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          flags=(--verify-tag --notes "In a clone of this tag, make dist gives the same files. The Java libraries need the same JDK for that: $(java --version | sed -n 2p).")
+          [[ $GITHUB_REF_NAME != *-* ]] || flags+=(--prerelease)
+          gh release create "$GITHUB_REF_NAME" "${flags[@]}" dist/*
