@@ -50,7 +50,7 @@ func checkRelease(m noderecord.Member) error {
 		return nil
 	}
 	return fmt.Errorf("%s runs a release older than %[2]s, which cannot share a cluster with this one: upgrade all nodes to %[2]s first, "+
-		"or stop all nodes and upgrade them together", cmp.Or(m.Address, "the new node"), oldestRelease)
+		"or stop all nodes and upgrade them together; see docs/reference/versions.md", cmp.Or(m.Address, "the new node"), oldestRelease)
 }
 
 // confirmRelease asks a member that was too old when it was last seen whether it has been upgraded. An older node would accept the stream.
@@ -67,11 +67,19 @@ func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 	needs := max(theirs.needs(), int(n.needs.Load()))
 	for _, m := range []noderecord.Member{m, n.Self()} {
 		if newestFormat(m) < needs {
-			return fmt.Errorf("the cluster has data of format %d, and the release on %s reads only up to %d: upgrade metaq there",
-				needs, cmp.Or(m.Address, "the new node"), newestFormat(m))
+			return fmt.Errorf("the cluster has data of format %d, and the release on %s reads only up to %d: upgrade metaq there to %s",
+				needs, cmp.Or(m.Address, "the new node"), newestFormat(m), n.versionFor(needs))
 		}
 	}
 	return nil
+}
+
+// versionFor names a version that reads a data format. A node that cannot read the format does not know its name.
+func (n *Node) versionFor(format int) string {
+	if format > n.opts.Format || n.opts.Version == "" {
+		return "the version of the other nodes"
+	}
+	return "version " + n.opts.Version
 }
 
 // DataFormat returns the data format that this node's data need.
@@ -101,8 +109,8 @@ func (n *Node) CheckFormat(format int) error {
 	}
 	for _, id := range n.control.state().members() {
 		if m, _ := n.Member(id); newestFormat(m) < format {
-			return fmt.Errorf("%w: this needs data format %d, and %s reads only up to %d. Nothing was changed; upgrade or remove that node, then try again",
-				shard.ErrOlderMember, format, cmp.Or(m.Address, "a new node"), newestFormat(m))
+			return fmt.Errorf("%w: this needs data format %d, and %s reads only up to %d. Nothing was changed; upgrade that node to %s or remove it, then try again",
+				shard.ErrOlderMember, format, cmp.Or(m.Address, "a new node"), newestFormat(m), n.versionFor(format))
 		}
 	}
 	return nil

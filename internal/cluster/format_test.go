@@ -27,7 +27,7 @@ func asIfSeenWith(believer, other *site, format int, f func()) {
 func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 	const next, afterNext = oldestFormat + 1, oldestFormat + 2
 	all, folder, diskErr := sites(t, 3), 0, error(nil)
-	a := all[0].start(Options{Format: afterNext, Raise: func(format int) error { folder = format; return diskErr }}, all...)
+	a := all[0].start(Options{Format: afterNext, Version: "1.2.0", Raise: func(format int) error { folder = format; return diskErr }}, all...)
 	b, previous := all[1].start(Options{Format: next}, all...), all[2].start(Options{}, all...)
 	for _, s := range all {
 		require.NoError(t, s.form())
@@ -35,7 +35,7 @@ func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 	readsOnly := func(s *site) string { return fmt.Sprintf("%s reads only up to %d", s.address, s.opts.Format) }
 	require.NoError(t, a.RequireFormat(firstFormat))
 	require.ErrorIs(t, a.RequireFormat(next), shard.ErrOlderMember)
-	require.ErrorContains(t, a.RequireFormat(next), readsOnly(previous))
+	require.ErrorContains(t, a.RequireFormat(next), readsOnly(previous)+". Nothing was changed; upgrade that node to version 1.2.0")
 	require.Zero(t, folder)
 
 	asIfSeenWith(a, previous, afterNext, func() {
@@ -48,6 +48,8 @@ func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 	})
 
 	require.NoError(t, a.check(b.Self(), b.shared()))
+	require.ErrorContains(t, a.check(previous.Self(), previous.shared()), "upgrade metaq there to version 1.2.0")
+	require.ErrorContains(t, previous.check(a.Self(), a.shared()), "upgrade metaq there to the version of the other nodes")
 	for _, pair := range [][2]*site{{a, previous}, {previous, a}} { // it was downgraded again
 		_, err := pair[0].Dial(t.Context(), pair[1].Self().ID, purposeRaft)
 		require.ErrorContains(t, err, "the release on "+readsOnly(previous)+": upgrade")

@@ -53,6 +53,11 @@ func TestFolderIsRaisedOnce(t *testing.T) {
 	require.NoError(t, err)
 	defer d.Close()
 	require.Equal(t, n, d.Node)
+
+	require.NoError(t, d.Raise(18))
+	require.Equal(t, "0.1.0", d.Node.Needs, "the builds that read up to 18 refuse another name")
+	require.NoError(t, d.Raise(19))
+	require.Equal(t, "1.0.0", d.Node.Needs)
 }
 
 // TestFolderIsRaisedOnAFullDisk: there is no room for another file, but this one can be changed.
