@@ -27,7 +27,7 @@ type Options struct {
 	// the cluster has several shards, each further shard listens on a port of its own. See docs/reference/cluster.md.
 	Join []string
 	// Settings contains further settings by name, with values as on the command line of `metaq server`: "retention-time": "24h".
-	// docs/reference/settings.md lists them. Settings for the data folder and ports are refused; use Dir and Addr.
+	// docs/reference/settings.md lists them. Settings for the data folder and RocketMQ's ports are refused; use Dir and Addr.
 	Settings map[string]string
 	// Log receives the broker's log. Default: nothing is logged.
 	Log *slog.Logger

@@ -21,7 +21,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
-		"cooperative-sticky", "metaq-bom", "metaq-authority", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
+		"cooperative-sticky", "kafka-clients", "metaq-bom", "metaq-authority", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
 		"heart-beat", "reply-to", "content-type", "content-encoding", "correlation-id", "user-id", "app-id", "amqp-message-id", "client-individual",
 		"prefetch-count", "auto-delete", "receipt-id", // STOMP's

@@ -1,5 +1,7 @@
 package doctest
 
+//go:generate go test -run ThePageOfVersionsListsTheTestedClients -update
+
 import (
 	"os"
 	"path/filepath"
