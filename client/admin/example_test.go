@@ -181,3 +181,20 @@ func ExampleClient_TopicOn() {
 	// true 4
 	// false 2
 }
+
+// GroupTopics finds each group's topics, also those that no member reads now.
+func ExampleClient_GroupTopics() {
+	srv := metaqtest.New()
+	defer srv.Close()
+	srv.CreateTopic("orders", 1)
+
+	ctx := context.Background()
+	a, err := admin.Connect(ctx, srv.Addr(), admin.Options{})
+	check(err)
+	defer a.Close()
+	check(a.Commit(ctx, "billing", admin.Queue{Topic: "orders", Broker: "broker-a"}, 0))
+	pairs, err := a.GroupTopics(ctx)
+	check(err)
+	fmt.Println(pairs)
+	// Output: [{billing orders}]
+}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,24 +47,42 @@ func MemberOf(group, client string) string { return group + "@" + client }
 
 // MembersIn lists the client IDs of those members of a broadcasting group whose offsets in a topic the brokers store. See [MemberOf].
 func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, error) {
+	pairs, err := c.GroupTopics(ctx)
+	var ids []string
+	for _, p := range pairs {
+		if id, ok := strings.CutPrefix(p.Group, MemberOf(group, "")); ok && p.Topic == topic {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+// GroupTopic is a group, or a name from [MemberOf], with a topic in which it has committed offsets.
+type GroupTopic struct {
+	Group string `json:"group"`
+	Topic string `json:"topic"`
+}
+
+// GroupTopics lists, in order, each group with each topic in which it has committed offsets on any broker.
+func (c *Client) GroupTopics(ctx context.Context) ([]GroupTopic, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var ids []string
+	var pairs []GroupTopic
 	for _, b := range brokers {
 		var all protocol.ConsumerOffsets
 		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllConsumerOffset, noHeader{}, &all); err != nil {
 			return nil, err
 		}
 		for name := range all.OffsetTable {
-			if id, ok := strings.CutPrefix(name, c.ns.Wrap(topic)+"@"+MemberOf(c.ns.Wrap(group), "")); ok {
-				ids = append(ids, id)
+			if topic, group, _ := strings.Cut(name, "@"); c.ns.Has(topic) && c.ns.Has(group) {
+				pairs = append(pairs, GroupTopic{c.ns.Unwrap(group), c.ns.Unwrap(topic)})
 			}
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids), nil
+	slices.SortFunc(pairs, func(a, b GroupTopic) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic)) })
+	return slices.Compact(pairs), nil
 }
 
 // Bounds returns a queue's offset range: first is the offset of the oldest message, and next is the offset that the next message will get.

@@ -60,7 +60,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newDoctor(),
 		newHealth(),
 		approvalcmd.NewEnvironment(),
-		exportcmd.New(),
+		exportcmd.New(importcmd.NewMoveBack()),
 		newGroup(),
 		importcmd.New(),
 		kubernetescmd.New(),

@@ -18,9 +18,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-func TestImportFromApache5(t *testing.T) { moveIn(t, apache5, sourceLock{}, mishaps{}) }
+func TestImportFromApache5(t *testing.T) {
+	moveIn(t, apache5, sourceLock{}, mishaps{}).moveBack("broker-x")
+}
 
-func TestImportFromApache4(t *testing.T) { moveIn(t, apache4, sourceLock{}, mishaps{planned: true}) }
+func TestImportFromApache4(t *testing.T) {
+	moveIn(t, apache4, sourceLock{}, mishaps{planned: true}).moveBack(brokerA, brokerB)
+}
 
 var nodeSettings = []string{
 	"--set=message-delay-levels=" + delayLevels, "--set=transaction-timeout=2s", "--set=transaction-check-interval=1s", "--set=transaction-check-max=1000",
@@ -38,7 +42,7 @@ type move struct {
 }
 
 // moveIn takes over two brokers: broker-a becomes the cluster's empty shard, and broker-b is added. No client is restarted.
-func moveIn(t *testing.T, r release, lock sourceLock, mishaps mishaps) {
+func moveIn(t *testing.T, r release, lock sourceLock, mishaps mishaps) *move {
 	g := newGroup(t)
 	m := &move{t: t, nodes: g, mishaps: mishaps, api: newAPIClient(t, ""), begun: time.Now()}
 	leader := g.start(nodeSettings...)
@@ -47,7 +51,7 @@ func moveIn(t *testing.T, r release, lock sourceLock, mishaps mishaps) {
 	m.pinQueues()
 	m.sendSmall("first")
 	m.note("the source serves")
-	c := startClients(m.source)
+	c := startClients(m.source, 0)
 	old := c.awaitHistory()
 	oldUntil := time.Now()
 	c.tell("park")
@@ -95,6 +99,8 @@ func moveIn(t *testing.T, r release, lock sourceLock, mishaps mishaps) {
 		c.requireFound(m.via, body, f, oldUntil)
 	}
 	require.Equal(t, map[string]int{"first": 1, "second": 1}, m.via.count("small"))
+	c.kill()
+	return m
 }
 
 func (m *move) note(what string) {

@@ -48,19 +48,26 @@ type clients struct {
 	found    []string
 }
 
-func startClients(s *source) *clients {
-	p, in, out := s.startClients()
+func startClients(s *source, after int) *clients {
 	c := &clients{
-		process: p, source: s, in: in, done: make(chan struct{}, 1),
+		done:  make(chan struct{}, 1),
 		fates: map[string]*fate{}, acked: map[string]int{}, failed: map[string][]string{}, newest: map[string]int{}, homes: map[string]string{},
 	}
+	c.launch(s, after)
+	return c
+}
+
+// launch starts the program, or another one in its place.
+func (c *clients) launch(s *source, after int) {
+	var out io.ReadCloser
+	c.source = s
+	c.process, c.in, out = s.startClients(after)
 	go func() {
 		defer out.Close()
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			c.hear(lines.Text())
 		}
 	}()
-	return c
 }
 
 func (c *clients) hear(line string) {

@@ -28,7 +28,7 @@ import (
 func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
 	lock := newSourceLock(t)
 	lock.switchOption = []string{"--allow-anonymous"} // the test reads MetaQ without a key
-	moveIn(t, apache5, lock, mishaps{planned: true})
+	moveIn(t, apache5, lock, mishaps{planned: true}).moveBack(brokerA, brokerB)
 }
 
 func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {

@@ -108,12 +108,12 @@ func interop(t testing.TB, path string) string {
 }
 
 // java makes the command of a small JVM with a home of its own.
-func java(t testing.TB, home string, args ...string) *exec.Cmd {
-	cmd := command(t.Context(), "java", append([]string{
+func (s *source) java(home string, args ...string) *exec.Cmd {
+	cmd := command(s.t.Context(), "java", append([]string{
 		"-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Duser.home=" + home, "-Djava.io.tmpdir=" + home,
 	}, args...)...)
 	cmd.SysProcAttr.Setsid = true // Linux shares a busy processor by session, and the importer should not wait behind hundreds of threads
-	cmd.Dir, cmd.Env = home, append(cmd.Env, "ROCKETMQ_HOME="+home, "NAMESRV_ADDR="+apacheNames)
+	cmd.Dir, cmd.Env = home, append(cmd.Env, "ROCKETMQ_HOME="+home, "NAMESRV_ADDR="+s.names)
 	return cmd
 }
 
@@ -121,6 +121,7 @@ func java(t testing.TB, home string, args ...string) *exec.Cmd {
 type source struct {
 	release
 	t       testing.TB
+	names   string // the address of its name server
 	brokers []*process
 	lock    sourceLock
 }
@@ -134,10 +135,15 @@ type sourceLock struct {
 }
 
 func startSource(t testing.TB, r release, lock sourceLock, brokers ...string) *source {
-	s := &source{release: r, t: t, lock: lock}
-	s.launch(nameServer, t.TempDir(), "namesrv.NamesrvStartup", "listenPort=9876")
+	return startApache(t, r, lock, 0, brokers...)
+}
+
+// startApache starts a RocketMQ whose ports are higher than the usual ones by shift.
+func startApache(t testing.TB, r release, lock sourceLock, shift int, brokers ...string) *source {
+	s := &source{release: r, t: t, names: fmt.Sprint("127.0.0.1:", 9876+shift), lock: lock}
+	s.launch(nameServer, t.TempDir(), "namesrv.NamesrvStartup", fmt.Sprint("listenPort=", 9876+shift))
 	for i, name := range brokers {
-		s.brokers = append(s.brokers, s.launchBroker(name, 10911+10*i, t.TempDir()))
+		s.brokers = append(s.brokers, s.launchBroker(name, 10911+shift+10*i, t.TempDir()))
 	}
 	for _, b := range s.brokers {
 		b.awaitBoot()
@@ -154,7 +160,7 @@ func startSource(t testing.TB, r release, lock sourceLock, brokers ...string) *s
 
 func (s *source) launchBroker(name string, port int, home string, settings ...string) *process {
 	return s.launch(name, home, "broker.BrokerStartup", slices.Concat([]string{
-		"brokerName=" + name, fmt.Sprint("listenPort=", port), "brokerIP1=127.0.0.1", "brokerIP2=127.0.0.1", "namesrvAddr=" + apacheNames,
+		"brokerName=" + name, fmt.Sprint("listenPort=", port), "brokerIP1=127.0.0.1", "brokerIP2=127.0.0.1", "namesrvAddr=" + s.names,
 		"storePathRootDir=" + home + "/store", "authConfigPath=" + home + "/auth", "messageDelayLevel=" + delayLevels, "recallMessageEnable=true",
 		"transactionTimeOut=2000", "transactionCheckInterval=2000", "transactionCheckMax=1000",
 		"timerFlushIntervalMs=4000", // each flush compares the whole wheel
@@ -193,14 +199,14 @@ func (s *source) launch(name, home, class string, settings ...string) *process {
 	for _, p := range []string{"java.nio", "sun.nio.ch", "java.lang", "java.util", "jdk.internal.ref"} {
 		args = append(args, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
 	}
-	return startProcess(t, name, java(t, home, append(args, "-cp", interop(t, s.jars)+"/*", "org.apache.rocketmq."+class, "-c", "settings")...))
+	return startProcess(t, name, s.java(home, append(args, "-cp", interop(t, s.jars)+"/*", "org.apache.rocketmq."+class, "-c", "settings")...))
 }
 
 // admin repeats f until it succeeds.
 func (s *source) admin(f func(context.Context, *admin.Client) error) {
 	s.t.Helper()
 	eventually(s.t, func() error {
-		a, err := admin.Connect(s.t.Context(), apacheNames, admin.Options{Timeout: limit / 2, AccessKey: s.lock.key, SecretKey: s.lock.secret})
+		a, err := admin.Connect(s.t.Context(), s.names, admin.Options{Timeout: limit / 2, AccessKey: s.lock.key, SecretKey: s.lock.secret})
 		if err != nil {
 			return err
 		}
@@ -236,10 +242,10 @@ func (s *source) stopBrokers() {
 	}
 }
 
-// startClients starts Moving.java, and returns its input and output.
-func (s *source) startClients() (*process, io.Writer, io.ReadCloser) {
+// startClients starts Moving.java, and returns its input and output. Its messages have the numbers above after.
+func (s *source) startClients(after int) (*process, io.Writer, io.ReadCloser) {
 	t, dir := s.t, interop(s.t, s.client)
-	cmd := java(t, t.TempDir(), "-Drocketmq.client.rebalance.waitInterval=2000", "-Drocketmq.client.logLevel=WARN",
+	cmd := s.java(t.TempDir(), fmt.Sprint("-Dafter=", after), "-Drocketmq.client.rebalance.waitInterval=2000", "-Drocketmq.client.logLevel=WARN",
 		"-cp", dir+"/target/classes:"+dir+"/target/lib/*", s.program)
 	cmd.Env = append(cmd.Env, "INTEROP_ACCESS_KEY="+s.lock.key, "INTEROP_SECRET="+s.lock.secret)
 	in, err := cmd.StdinPipe()

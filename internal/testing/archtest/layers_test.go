@@ -133,7 +133,7 @@ var layers = []layerRule{
 	{path: "client/admin", layer: 3},
 	{path: "internal/tools/mirrorcheck", layer: 3, onlyBy: "cmd test"},
 	{path: "internal/tools/bench", layer: 3, onlyBy: "cmd"},
-	{path: "internal/tools/importer/source", layer: 4, onlyBy: "cmd internal/tools/importer test/torture"},
+	{path: "internal/tools/importer/source", layer: 4, onlyBy: "cmd internal/tools/importer internal/tools/moveback test/torture"},
 
 	{path: "internal/tools/export", layer: 4, onlyBy: "cmd test/torture"},
 
@@ -258,7 +258,8 @@ var layers = []layerRule{
 	{path: "internal/usecases/history", layer: 6, sublayer: 14},
 	{path: "internal/usecases/signon", layer: 6, sublayer: 14},
 	{path: "internal/usecases/journey", layer: 6, sublayer: 14},
-	{path: "internal/tools/importer", layer: 6, sublayer: 15, onlyBy: "cmd test/torture"},
+	{path: "internal/tools/importer", layer: 6, sublayer: 15, onlyBy: "cmd internal/tools/moveback test/torture"},
+	{path: "internal/tools/moveback", layer: 6, sublayer: 16, onlyBy: "cmd"},
 	{path: "internal/tools/salvage", layer: 6, sublayer: 15},
 	{path: "internal/tools/sizing", layer: 6, sublayer: 15, onlyBy: "cmd test"},
 	{path: "internal/protocols/httpapi", layer: 6, sublayer: 19},

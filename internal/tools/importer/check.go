@@ -193,7 +193,7 @@ func (im *Importer) checkDefinitions(ctx context.Context, plan *Plan) error {
 	}
 	slices.Sort(differing)
 	if len(differing) > 0 {
-		plan.remark("a group has one configuration in MetaQ, and gets that of any broker; they differ for %s", some(slices.Compact(differing)))
+		plan.remark("a group has one configuration in MetaQ, and gets that of any broker; they differ for %s", Some(slices.Compact(differing)))
 	}
 	set := definitions.Set{Topics: slices.Collect(maps.Values(topics)), Groups: slices.Collect(maps.Values(groups))}
 	changes, err := im.define(ctx, definitions.Request{Set: set, DryRun: true, KeepExisting: begun})
@@ -210,7 +210,7 @@ func (im *Importer) checkDefinitions(ctx context.Context, plan *Plan) error {
 	}
 	existing := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool { return found["topic"+name] || name[0] == '%' })
 	if len(existing) > 0 && !begun && err == nil {
-		plan.remark("MetaQ has these topics already; where they have queues on other shards, order keys move when clients use MetaQ's name servers: %s", some(existing))
+		plan.remark("MetaQ has these topics already; where they have queues on other shards, order keys move when clients use MetaQ's name servers: %s", Some(existing))
 	}
 	return err
 }

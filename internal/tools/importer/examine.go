@@ -87,7 +87,7 @@ func (j *job) examineConsumers(ctx context.Context, p *BrokerPlan, f *Findings) 
 	}
 	assigning, err := j.broker.AssigningGroups(ctx, j.groupNames())
 	if len(assigning) > 0 {
-		f.remark("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, some(assigning))
+		f.remark("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, Some(assigning))
 	}
 	return err
 }
@@ -118,9 +118,9 @@ func (j *job) findOtherNameservers(ctx context.Context, listed []string, f *Find
 	const text = "%s also registers with %s, and the import has only the name servers %s: "
 	switch shard := j.state.Shard; {
 	case len(answering) > len(aliases):
-		f.block(text+"give all to --from of check and follow, or take the others out of its namesrvAddr", shard, some(others), some(given))
+		f.block(text+"give all to --from of check and follow, or take the others out of its namesrvAddr", shard, Some(others), Some(given))
 	case len(others) > 0:
-		f.remark(text+"add any that clients use to --from, unless it is there by another address", shard, some(others), some(given))
+		f.remark(text+"add any that clients use to --from, unless it is there by another address", shard, Some(others), Some(given))
 	}
 }
 

@@ -238,7 +238,7 @@ func (j *job) checkNoneLost(ctx context.Context, ranges []*source.Range, queues 
 	q := list[0]
 	return finalf("queue %d of topic %s ends at %d, but was copied up to %d: the source has lost messages, or the topic was made anew. "+
 		"To copy them again, delete these topics with `metaq topic delete NAME --broker %s --discard`: %s",
-		q.ID, q.Topic, ends[q], queues[q].End, j.state.Shard, some(slices.Compact(topics)))
+		q.ID, q.Topic, ends[q], queues[q].End, j.state.Shard, Some(slices.Compact(topics)))
 }
 
 func (j *job) skip(ctx context.Context, positions []importing.Place) error {

@@ -258,8 +258,8 @@ func (j *job) putOffsets(ctx context.Context, all map[source.Subscription]map[in
 	return changes, nil
 }
 
-// some joins the first few names of a list.
-func some(names []string) string {
+// Some joins the first few names of a list.
+func Some(names []string) string {
 	const most = 10
 	if len(names) > most {
 		return strings.Join(names[:most], ", ") + " and " + strconv.Itoa(len(names)-most) + " more"

@@ -107,7 +107,7 @@ func (j *job) orderedTopics(ctx context.Context, topics []string, f *Findings) (
 	}
 	consumed, silent, err := j.broker.OrderlyTopics(ctx, j.groupNames())
 	if len(silent) > 0 {
-		f.remark("the consumers of these groups do not say whether they are orderly, so their topics count as ordered: %s", some(silent))
+		f.remark("the consumers of these groups do not say whether they are orderly, so their topics count as ordered: %s", Some(silent))
 	}
 	topics = slices.DeleteFunc(append(topics, consumed...), func(name string) bool { return name != "*" && !j.moves(name) || message.IsRetryTopic(name) })
 	slices.Sort(topics)
@@ -192,7 +192,7 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 	if err != nil {
 		return err
 	}
-	j.Say("%s: opening the shard; there is no way back from here", j.state.Shard)
+	j.Say("%s: opening the shard; this cannot be undone", j.state.Shard)
 	return j.change(ctx, imports.ImportChange{Phase: importing.Sweeping})
 }
 

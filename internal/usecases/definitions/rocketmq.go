@@ -34,6 +34,26 @@ func GroupEntry(c *protocol.SubscriptionGroupConfig) entry.Group {
 	return g
 }
 
+// GroupConfig is the inverse of GroupEntry.
+func GroupConfig(g *entry.Group) protocol.SubscriptionGroupConfig {
+	c := protocol.NewSubscriptionGroupConfig(g.Name)
+	c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable = g.ConsumeEnable, g.FromMinEnable, g.BroadcastEnable
+	c.ConsumeMessageOrderly, c.RetryQueueNums, c.RetryMaxTimes = g.Orderly, g.RetryQueues, g.RetryMaxTimes
+	c.BrokerId, c.WhichBrokerWhenConsumeSlowly = g.BrokerID, g.SlowBrokerID
+	c.NotifyConsumerIdsChangedEnable, c.GroupSysFlag, c.ConsumeTimeoutMinute = g.NotifyIDsChanged, g.SysFlag, g.TimeoutMinutes
+	c.Attributes = g.Attributes
+	if c.Attributes == nil {
+		c.Attributes = map[string]string{}
+	}
+	if g.RetryPolicy != "" {
+		// It was written by GroupEntry, so it can be read.
+		if err := protocol.ParseJSON([]byte(g.RetryPolicy), &c.GroupRetryPolicy); err != nil {
+			c.GroupRetryPolicy = protocol.GroupRetryPolicy{Type: protocol.RetryCustomized}
+		}
+	}
+	return c
+}
+
 // CheckRetryPolicy returns an error if the group's retry policy is invalid.
 func (g *Group) CheckRetryPolicy() error {
 	if g.RetryPolicy == "" {

@@ -190,7 +190,7 @@ func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) 
 
 // ImportChange is an importer's report of its progress.
 type ImportChange struct {
-	Phase    importing.Phase     `json:"phase,omitempty" enum:"switching,sweeping,moved" doc:"The next one. There is no way back from sweeping."`
+	Phase    importing.Phase     `json:"phase,omitempty" enum:"switching,sweeping,moved" doc:"The next one. Sweeping cannot be undone."`
 	Held     *[]string           `json:"held,omitempty" doc:"The topics that take no sends yet."`
 	Progress *importing.Progress `json:"progress,omitempty"`
 }
@@ -273,7 +273,7 @@ func (m *Service) AbandonImport(ctx context.Context, c *broker.Caller, shard str
 	case err != nil:
 		return err
 	case row.Value.Phase.Serves():
-		return refusal.New(refusal.Conflict, "%s serves clients, so there is no way back", shard)
+		return refusal.New(refusal.Conflict, "%s serves clients, so there is no way back but `metaq export rocketmq`", shard)
 	case row.Value.Made:
 		if err := m.opts.Operator().DropShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 			return refusal.New(refusal.Unavailable, "drop shard %s: %v", shard, err)

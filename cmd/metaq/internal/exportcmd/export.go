@@ -22,13 +22,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// New returns the command `metaq export`.
-func New() *cobra.Command {
+// New returns the command `metaq export`, with the subcommand for RocketMQ.
+func New(rocketmq *cobra.Command) *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
-		Use: "export", Short: "Copy a topic into files for offline analysis",
-		Example: "  metaq export parquet --topic orders --to ./orders",
+		Use: "export", Short: "Copy messages into files for offline analysis, or to RocketMQ",
+		Example: "  metaq export parquet --topic orders --to ./orders\n  metaq export rocketmq --to new-ns:9876 --dry-run",
 	})
-	cmd.AddCommand(newParquet())
+	cmd.AddCommand(newParquet(), rocketmq)
 	return cmd
 }
 

@@ -2,7 +2,6 @@ package importcmd
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,12 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
-	"github.com/metaqio/metaq/internal/transport/certificate"
 )
 
 // New returns the command `metaq import`.
@@ -41,27 +38,17 @@ func New() *cobra.Command {
 // requestTime is the default of --timeout. Adding a shard or thousands of topics takes a while.
 const requestTime = 2 * time.Minute
 
-// sourceTime bounds a request to the source.
-const sourceTime = 30 * time.Second
-
 // flags identify the source and the target of an import.
 type flags struct {
 	*cli.API
-	from, accessKey, secretFile, caFile string
-	tls, insecure                       bool
-	without                             []string
-	rate                                int64
+	from    *rocketMQFlags
+	without []string
+	rate    int64
 }
 
 func addFlags(cmd *cobra.Command) *flags {
-	f, set := &flags{API: cli.SlowAPIFlags(cmd, requestTime)}, cmd.Flags()
-	set.StringVar(&f.from, "from", "", "`ADDRESS` of each of RocketMQ's name servers, as MetaQ's nodes reach them too; default: those of the running import")
-	set.StringVar(&f.accessKey, "from-access-key", "", "access `KEY` of an administrator of RocketMQ")
-	set.StringVar(&f.secretFile, "from-secret-file", "", "`FILE` with its secret")
-	set.BoolVar(&f.tls, "from-tls", false, "use TLS with RocketMQ, and verify it by the system's certificate authorities")
-	set.StringVar(&f.caFile, "from-tls-ca", "", "use TLS with RocketMQ, and verify it by the certificates in a PEM `FILE`")
-	set.BoolVar(&f.insecure, "from-tls-insecure", false, "use TLS with RocketMQ without verifying it")
-	return f
+	const help = "`ADDRESS` of each of RocketMQ's name servers, as MetaQ's nodes reach them too; default: those of the running import"
+	return &flags{API: cli.SlowAPIFlags(cmd, requestTime), from: addRocketMQFlags(cmd, "from", help)}
 }
 
 // addCopyFlags adds the extra flags of the commands check and follow.
@@ -70,41 +57,9 @@ func (f *flags) addCopyFlags(cmd *cobra.Command) {
 	cli.SizeVar(cmd.Flags(), &f.rate, "rate", 64<<20, "bytes a second that are read from each broker; 0: no limit")
 }
 
-func (f *flags) sourceOptions(cmd *cobra.Command) (o source.Options, err error) {
-	o.Timeout, o.Credentials.AccessKey = sourceTime, f.accessKey
-	switch {
-	case (f.accessKey == "") != (f.secretFile == ""):
-		return o, cli.Usagef("--from-access-key and --from-secret-file go together")
-	case f.caFile != "" && f.insecure:
-		return o, cli.Usagef("--from-tls-ca verifies RocketMQ, and --from-tls-insecure does not: give one of them")
-	case f.tls || f.insecure || f.caFile != "":
-		o.TLS = &tls.Config{InsecureSkipVerify: f.insecure}
-	}
-	if f.caFile != "" {
-		if o.TLS.RootCAs, err = certificate.ReadRoots(f.caFile); err != nil {
-			return o, fmt.Errorf("--from-tls-ca: %w", err)
-		}
-	}
-	if f.secretFile != "" {
-		content, err := cli.ReadFile(cmd, f.secretFile, textfile.MaxBytes)
-		if err == nil {
-			o.Credentials.SecretKey, err = textfile.Secret(content)
-		}
-		if err != nil {
-			return o, fmt.Errorf("--from-secret-file: %w", err)
-		}
-	}
-	if f.from != "" {
-		addresses, err := cli.ParseAddresses(f.from, cli.DefaultPort)
-		o.Nameservers = addresses.HostPorts()
-		return o, err
-	}
-	return o, nil
-}
-
 // run calls fn with an importer that reports to the terminal.
 func (f *flags) run(cmd *cobra.Command, fn func(context.Context, *importer.Importer) error) error {
-	o, err := f.sourceOptions(cmd)
+	o, err := f.from.options(cmd)
 	if err != nil {
 		return err
 	}

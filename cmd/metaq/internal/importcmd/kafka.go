@@ -109,7 +109,7 @@ func newComparison(
 	var c mirrorcheck.Comparison
 	var timeout time.Duration
 	cmd.Flags().BoolVar(&c.Full, "full", false, fmt.Sprintf("read all records, not only the newest %d of each partition", mirrorcheck.Sample))
-	cli.DurationVar(cmd.Flags(), &timeout, "timeout", sourceTime, "how long each request may take")
+	cli.DurationVar(cmd.Flags(), &timeout, "timeout", foreignTime, "how long each request may take")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if timeout <= 0 {

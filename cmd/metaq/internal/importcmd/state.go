@@ -69,7 +69,7 @@ func newAbandon() *cobra.Command {
 	f, yes, only := addFlags(cmd), cli.YesFlag(cmd), brokerFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return f.run(cmd, func(ctx context.Context, im *importer.Importer) error {
-			imports, names, err := choose(ctx, im.Target, *only, func(p importing.Phase) bool { return !p.Serves() }, "it serves clients, so there is no way back")
+			imports, names, err := choose(ctx, im.Target, *only, func(p importing.Phase) bool { return !p.Serves() }, "it serves clients, so it cannot be abandoned; the way back is `metaq export rocketmq`")
 			if err != nil {
 				return err
 			}

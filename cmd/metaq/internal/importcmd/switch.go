@@ -79,7 +79,7 @@ func describe(s *importer.Switch) string {
 1. Its groups are disabled, so consumers pause.
 2. The rest is copied, now %s, and the offsets.
    Up to here, abandon undoes everything.
-3. The shard opens and takes the broker's name. THERE IS NO WAY BACK FROM THIS STEP.
+3. The shard opens and takes the broker's name. THIS STEP CANNOT BE UNDONE; the way back is a copy by `+"`metaq export rocketmq`"+`.
    %s
 4. Delayed messages and late arrivals are taken over, until none has come for %v.
 5. The old broker refuses all sends, and its open transactions are taken over.

@@ -10,26 +10,6 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
-// groupConfig is a group in the protocol's form.
-func groupConfig(g *entry.Group) protocol.SubscriptionGroupConfig {
-	c := protocol.NewSubscriptionGroupConfig(g.Name)
-	c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable = g.ConsumeEnable, g.FromMinEnable, g.BroadcastEnable
-	c.ConsumeMessageOrderly, c.RetryQueueNums, c.RetryMaxTimes = g.Orderly, g.RetryQueues, g.RetryMaxTimes
-	c.BrokerId, c.WhichBrokerWhenConsumeSlowly = g.BrokerID, g.SlowBrokerID
-	c.NotifyConsumerIdsChangedEnable, c.GroupSysFlag, c.ConsumeTimeoutMinute = g.NotifyIDsChanged, g.SysFlag, g.TimeoutMinutes
-	c.Attributes = g.Attributes
-	if c.Attributes == nil {
-		c.Attributes = map[string]string{}
-	}
-	if g.RetryPolicy != "" {
-		// It was written by definitions.GroupEntry, so it can be read.
-		if err := protocol.ParseJSON([]byte(g.RetryPolicy), &c.GroupRetryPolicy); err != nil {
-			c.GroupRetryPolicy = protocol.GroupRetryPolicy{Type: protocol.RetryCustomized}
-		}
-	}
-	return c
-}
-
 // UPDATE_AND_CREATE_SUBSCRIPTIONGROUP (200)
 func updateGroup(ctx context.Context, r *request) *protocol.Command {
 	var body protocol.SubscriptionGroupConfig
@@ -92,7 +72,7 @@ func allGroups(_ context.Context, r *request) *protocol.Command {
 	}
 	for i := range groups {
 		g := &groups[i]
-		c := groupConfig(g)
+		c := definitions.GroupConfig(g)
 		if r.asksForIDs() {
 			c.ID = entry.IDText(g.ID)
 		}
@@ -143,6 +123,6 @@ func getGroup(ctx context.Context, r *request) *protocol.Command {
 			return r.fail(&refusal.Error{Reason: refusal.GroupNotFound, Text: "No group in this broker. group: " + h.Group})
 		}
 	}
-	c := groupConfig(&g)
+	c := definitions.GroupConfig(&g)
 	return r.json(protocol.AppendJSON(nil, &c))
 }

@@ -25,6 +25,8 @@ type Options struct {
 	Credentials protocol.Credentials
 	TLS         *tls.Config
 	Timeout     time.Duration // of each request
+	// KeyFlags names the flags for Credentials, in the error for a request that is denied.
+	KeyFlags string
 	// Dial makes the connections; default a net.Dialer's.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -53,12 +55,13 @@ type Refusal struct {
 	Server        string
 	Request, Code int32
 	Remark        string
+	keyFlags      string
 }
 
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("%s refuses %s with %s: %.300s", r.Server, protocol.ReqName(r.Request), protocol.RespName(r.Code), r.Remark)
-	if r.isDenial() {
-		text += "; give an administrator's key with --from-access-key and --from-secret-file"
+	if r.isDenial() && r.keyFlags != "" {
+		text += "; give an administrator's key with " + r.keyFlags
 	}
 	return text
 }
@@ -117,12 +120,12 @@ func (c *Cluster) request(code int32, h header, body []byte) *protocol.Command {
 }
 
 // failure is the error of a call, or a [*Refusal] for an answer other than SUCCESS.
-func failure(address string, code int32, answer *protocol.Command, err error) error {
+func (c *Cluster) failure(address string, code int32, answer *protocol.Command, err error) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("ask %s for %s: %w", address, protocol.ReqName(code), err)
 	case answer.Code != protocol.RespSuccess:
-		return &Refusal{address, code, answer.Code, strings.Clone(strings.Join(strings.Fields(answer.Remark), " "))}
+		return &Refusal{address, code, answer.Code, strings.Clone(strings.Join(strings.Fields(answer.Remark), " ")), c.KeyFlags}
 	}
 	return nil
 }
@@ -136,7 +139,7 @@ func (c *Cluster) call(ctx context.Context, address string, code int32, h header
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	answer, err := conn.Call(ctx, c.request(code, h, body))
-	return answer, failure(address, code, answer, err)
+	return answer, c.failure(address, code, answer, err)
 }
 
 // ask is call for an answer in JSON. Without a body, the result is zero.

@@ -1,4 +1,4 @@
-// Package source reads a running Apache RocketMQ cluster over the classic protocol, as the source of an import into MetaQ. For the switch
-// to MetaQ, the package also makes the RocketMQ brokers stop serving clients, which is called fencing. Only the methods in fence.go change
-// the cluster.
+// Package source is a client of a running Apache RocketMQ cluster, over the classic protocol. It reads the cluster as the source of an
+// import into MetaQ. Only two files change the cluster: fence.go makes brokers stop serving clients, for the switch to MetaQ, and write.go
+// stores definitions, messages and offsets, for the way back.
 package source

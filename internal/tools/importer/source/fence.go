@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/message"
 )
 
 // SetConsume enables or disables consumption for the given groups.
@@ -28,11 +27,8 @@ func (b *Broker) MarkOrdered(ctx context.Context, topics []protocol.TopicConfig)
 		if t.Order {
 			return nil
 		}
-		_, err := b.c.call(ctx, b.Address, protocol.ReqUpdateAndCreateTopic, &protocol.CreateTopicRequest{
-			Topic: t.TopicName, DefaultTopic: message.TopicAutoCreate, ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums, Perm: t.Perm,
-			TopicFilterType: t.TopicFilterType, TopicSysFlag: t.TopicSysFlag, Order: true, Lo: true,
-		}, nil)
-		return err
+		t.Order = true
+		return b.putTopic(ctx, &t, "")
 	})
 }
 

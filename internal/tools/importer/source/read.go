@@ -96,7 +96,7 @@ func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *
 		ConsumerGroup: []byte(readGroup), Topic: []byte(r.Topic), QueueId: r.ID, QueueOffset: r.Next, MaxMsgNums: int32(min(r.End-r.Next, pullMessages)),
 		SysFlag: pullSubscribes, Subscription: []byte("*"), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(b.Name), Lo: true,
 	}, nil), func(answer *protocol.Command, err error) {
-		switch p.err = failure(b.Address, protocol.ReqPullMessage, answer, err); {
+		switch p.err = b.c.failure(b.Address, protocol.ReqPullMessage, answer, err); {
 		case p.err == nil:
 			p.records = append(p.records, answer.Body...)
 			fallthrough

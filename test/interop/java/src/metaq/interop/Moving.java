@@ -37,8 +37,10 @@ import org.apache.rocketmq.common.message.MessageQueue;
  *   <li>assign GROUP INSTANCE: starts a consumer that assigns itself the queues of the topic plain, in place of the group's last one
  *   <li>decide: answers all checks of transactions from now on, and sends no more long delays
  *   <li>find TOPIC KEY FROM TO: looks a key up in a range of times
+ *   <li>pause: shuts the consumers down, except the broadcast one
  *   <li>end: stops the senders
  * </ul>
+ * The numbers begin after the system property "after". With -Dafter=-1 there are no senders.
  */
 public class Moving {
     /** The levels of the test's brokers, in milliseconds. */
@@ -51,7 +53,8 @@ public class Moving {
     final TransactionMQProducer once = new TransactionMQProducer("single-senders", Login.HOOK);
     volatile boolean decided;
 
-    private final AtomicInteger numbers = new AtomicInteger();
+    private final AtomicInteger numbers = new AtomicInteger(Integer.getInteger("after", 0));
+    private final List<DefaultMQPushConsumer> consumers = new ArrayList<>();
     private final Set<String> answered = ConcurrentHashMap.newKeySet();
     private final List<Thread> senders = new ArrayList<>();
     private final Map<String, Thread> assigned = new ConcurrentHashMap<>();
@@ -73,7 +76,9 @@ public class Moving {
         try {
             startProducers();
             startConsumers();
-            startSenders();
+            if (numbers.get() >= 0) {
+                startSenders();
+            }
             BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
             for (String line; (line = in.readLine()) != null; System.out.println("done")) {
                 obey(line.split(" "));
@@ -101,6 +106,7 @@ public class Moving {
                     System.out.println("found " + body(m));
                 }
             }
+            case "pause" -> consumers.stream().filter(c -> !c.getConsumerGroup().equals("broadcast")).forEach(DefaultMQPushConsumer::shutdown);
             case "end" -> {
                 ended = true;
                 for (Thread sender : senders) {
@@ -192,7 +198,7 @@ public class Moving {
     }
 
     /** A consumer that is not started yet. */
-    static DefaultMQPushConsumer consumer(String group, Predicate<MessageExt> succeeds, String... topics) throws Exception {
+    final DefaultMQPushConsumer consumer(String group, Predicate<MessageExt> succeeds, String... topics) throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group, Login.HOOK, new AllocateMessageQueueAveragely());
         tune(consumer, "consumers");
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
@@ -206,6 +212,7 @@ public class Moving {
             report(good ? "consumed" : "refused", group, messages.get(0));
             return good ? ConsumeConcurrentlyStatus.CONSUME_SUCCESS : ConsumeConcurrentlyStatus.RECONSUME_LATER;
         });
+        consumers.add(consumer);
         return consumer;
     }
 
