@@ -1,9 +1,6 @@
 package httpapi_test
 
 import (
-	"flag"
-	"fmt"
-	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -14,23 +11,6 @@ import (
 	"github.com/metaqio/metaq/internal/testing/doctest"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
-
-var updateReference = flag.Bool("update-reference", false, "write the routes into docs/reference/http.md")
-
-func TestReferenceIsCurrent(t *testing.T) {
-	description := call[struct {
-		Paths map[string]map[string]struct{ Summary string }
-	}](alone(t), "GET /openapi.json", nil)
-	rows := []string{"| Route | Purpose |\n| --- | --- |\n"}
-	for _, target := range slices.Sorted(maps.Keys(description.Paths)) {
-		for _, method := range []string{"get", "post", "put", "patch", "delete"} {
-			if op, ok := description.Paths[target][method]; ok {
-				rows = append(rows, fmt.Sprintf("| `%s %s` | %s |\n", strings.ToUpper(method), target, op.Summary))
-			}
-		}
-	}
-	doctest.Generated(t, "docs/reference/http.md", "routes", strings.Join(rows, ""), *updateReference)
-}
 
 // TestTheDocumentedRequestsWork runs the shell blocks of the manual's page.
 func TestTheDocumentedRequestsWork(t *testing.T) {

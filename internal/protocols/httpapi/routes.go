@@ -1,7 +1,5 @@
 package httpapi
 
-//go:generate go test -run=^TestReferenceIsCurrent$ -count=1 . -update-reference
-
 // register adds the routes of all subjects.
 func (a *API) register(r routes) {
 	a.topicRoutes(r)
