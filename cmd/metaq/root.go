@@ -28,7 +28,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root := cli.Parent(&cobra.Command{
 		Use:   "metaq",
 		Short: "A message broker that speaks the protocols of Apache RocketMQ and Apache Kafka",
-		Long: "metaq is a message broker for existing RocketMQ and Kafka clients: name server and broker in one program.\n\n" +
+		Long: "metaq is a message broker for the clients of RocketMQ, Kafka and RabbitMQ: name server and broker in one program.\n\n" +
 			"Start one with `metaq server`, and point RocketMQ's clients at 127.0.0.1:9876.\n" +
 			"For Kafka's clients add `--kafka-port 9092`, and point them at 127.0.0.1:9092.\n" +
 			"For RabbitMQ's clients add `--amqp-port 5672`, and for STOMP `--stomp-port 61613`.",

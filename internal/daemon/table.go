@@ -89,7 +89,7 @@ var Table = slices.Concat([]Setting{
 		binding: bind("rules", func(s *Settings) *ExternalPorts { return &s.ExternalPorts }, parseExternalPorts, ExternalPorts.String),
 	}, {
 		Name: "classic-admin-from", Group: "Listeners", Unit: "addresses or networks", Reloadable: true,
-		Help:    "Who may administer by the classic protocol without a login once there are [users](access.md), besides loopback, unless authentication is required; for example `10.0.0.7,10.1.0.0/16`.",
+		Help:    "Who may administer by the classic protocol or Kafka's without a login once there are [users](access.md), besides loopback, unless authentication is required; for example `10.0.0.7,10.1.0.0/16`.",
 		binding: networks(func(s *Settings) *[]netip.Prefix { return &s.ClassicAdminFrom }),
 	}, {
 		Name: "trusted-proxies", Group: "Listeners", Unit: "addresses or networks",
