@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,13 +27,12 @@ func TestTranslationsAreCurrent(t *testing.T) {
 }
 
 func TestTheManualIsShort(t *testing.T) {
-	words := 0
+	words := map[string]int{}
 	for _, page := range Pages(t) {
-		if slices.Contains([]string{"docs/start", "docs/guides", "docs/operations"}, path.Dir(page.Path)) {
-			words += len(strings.Fields(page.Text))
-		}
+		words[path.Dir(page.Path)] += len(strings.Fields(page.Text))
 	}
-	require.LessOrEqual(t, words, 25_000, "move corner cases to docs/reference")
+	require.LessOrEqual(t, words["docs/start"]+words["docs/guides"]+words["docs/operations"], 25_000, "move corner cases to docs/reference")
+	require.LessOrEqual(t, words["docs/reference"], 80_000, "cut what nobody looks up, and move what only maintainers need into a doc.go")
 }
 
 // A code block with a file as its title is a part of that file, which other tests run.
