@@ -155,9 +155,10 @@ func (k *kubelet) runs(node string) bool {
 	return false
 }
 
+// secret waits for the secret, as a kubelet does that starts a pod while the secret is being replaced.
 func (k *kubelet) secret(name string) map[string][]byte {
 	var secret struct{ Data map[string][]byte }
-	require.NoError(k.t, k.call(http.MethodGet, inShop+"secrets/"+name, "", &secret))
+	require.Eventually(k.t, func() bool { return k.call(http.MethodGet, inShop+"secrets/"+name, "", &secret) == nil }, patience, poll, "secret %s", name)
 	return secret.Data
 }
 
