@@ -140,7 +140,7 @@ func TestTheChartKeepsEveryMajority(t *testing.T) {
 
 // withReleasedChart runs a test on a cluster with the chart and image of a release, which the script run has named.
 func withReleasedChart(t *testing.T, name, values string, test func(*testing.T, *release)) {
-	folder := filepath.Join(os.Getenv("METAQ_RELEASES"), name)
+	folder := filepath.Join(os.Getenv("DEPLOY_RELEASES"), name)
 	r := newRelease(t, loadImageFile(t, filepath.Join(folder, "image.tar")))
 	defer r.end()
 	r.addMachines()

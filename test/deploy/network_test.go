@@ -24,11 +24,11 @@ const (
 	poll     = 50 * time.Millisecond
 )
 
-// The files under test, which the script run names.
+// The files under test, which the script run names. A server would take variables that begin with METAQ_ for settings.
 var (
-	archive   = os.Getenv("METAQ_ARCHIVE") // unpacked
-	imageFile = os.Getenv("METAQ_IMAGE_FILE")
-	chart     = os.Getenv("METAQ_CHART_FILE")
+	archive   = os.Getenv("DEPLOY_ARCHIVE") // unpacked
+	imageFile = os.Getenv("DEPLOY_IMAGE")
+	chart     = os.Getenv("DEPLOY_CHART")
 )
 
 func TestMain(m *testing.M) {
