@@ -124,8 +124,8 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 		"message": id, "message send": "--topic T --body x", "message tail": "--topic T", "message push": id + " --group G --client c", "message resend": id + " --group G",
 		"message consume": "--topic T --group G --idle 1ms",
 		"offset":          "--group G --topic T", "offset reset": "--group G --topic T --to earliest", "offset clone": "--group H --from G --topic T",
-		"export": "--topic T --to " + t.TempDir(),
-		"timer":  "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id, "txn branch list": "", "txn kafka list": "",
+		"export": "--topic T --to " + t.TempDir(), "export rocketmq": "--to " + l.server,
+		"timer": "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id, "txn branch list": "", "txn kafka list": "",
 		"cluster": "n:1", "cluster status": "", "cluster spools": "", "cluster takeover": "", "cluster show": "", "cluster config": "", "cluster rebalance": "", "cluster recover": "--shard broker-a",
 	}
 	secret := l.saved("wrong")

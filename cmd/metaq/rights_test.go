@@ -31,6 +31,9 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "message trace ID", rules: "Topic:RMQ_SYS_TRACE_TOPIC=get"},
 	{line: "export parquet -t T --to DIR/once", rules: "Topic:T=sub"},
 	{line: "export parquet -t T --to DIR/group --group E", rules: "Topic:T=sub Group:E=sub"},
+	{line: "export rocketmq --to TARGET --dry-run", rules: "Cluster:*=get Topic:*=sub,get Group:*=get", fails: "nothing was copied:\n  open transactions (4)"},
+	{line: "export rocketmq --to TARGET --dry-run", rules: "Cluster:*=get Topic:*=sub,get Group:E=get", fails: "no permission"},
+	{line: "export rocketmq --to TARGET --dry-run", rules: "Cluster:*=get Topic:T=sub,get Group:*=get", fails: "no permission"},
 	{line: "message send -t T --from-parquet DIR/once", rules: "Topic:T=pub"},
 
 	{line: "topic create N", rules: "Topic:N=create"},
@@ -157,7 +160,7 @@ func TestCommandsNeedOnlyTheDocumentedRules(t *testing.T) {
 	}
 	open, position := l.transactions(), func(p int64) string { return " " + strconv.FormatInt(p, 10) }
 	fill := strings.NewReplacer(" ID", " "+sent[0].OffsetID, " DIR", " "+t.TempDir(), " TIMER", position(timers[0].Position),
-		" FIRST", position(open["first"].Position), " SECOND", position(open["second"].Position))
+		" FIRST", position(open["first"].Position), " SECOND", position(open["second"].Position), " TARGET", " "+startLive(t).server)
 	root := l.asAdministrator()
 	key := " -s " + l.server + " --access-key shop --secret-key-file " + l.saved(l.ok("access user add shop --role service --pub T"+root))
 	l.ok("access enable --force" + root)

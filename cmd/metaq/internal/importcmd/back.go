@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,12 +44,14 @@ func NewMoveBack() *cobra.Command {
 				return err
 			case api == nil:
 				return errors.New("--server must be a MetaQ whose name server knows no other brokers")
-			case api.Shards == nil:
-				return errors.New("this command needs an administrator of MetaQ: sign in with `metaq login`")
+			}
+			var shards struct{ Items []string } // UseCases does not report why it was refused these
+			if err := api.Do(ctx, http.MethodGet, "/shards/names", nil, &shards); err != nil {
+				return err
 			}
 			api.Classic = false // the classic protocol carries only a part of the API
 			line, printed := cli.NewStatusLine(cmd), time.Now()
-			m.Source, m.API, m.Shards, m.Target = c, api, api.Shards, source.New(o)
+			m.Source, m.API, m.Shards, m.Target = c, api, shards.Items, source.New(o)
 			defer m.Target.Close()
 			m.Progress = func(step string, done, total int64) {
 				text := fmt.Sprintf("%s: %s of %s", step, number(done), cli.Counted(total, "message"))
