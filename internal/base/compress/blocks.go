@@ -24,7 +24,7 @@ type BlockWriter struct {
 func (w *BlockWriter) Write(b []byte) (done int, err error) {
 	for part := range slices.Chunk(b, MaxBlock) {
 		w.block = slices.Grow(w.block[:0], 4+s2.MaxEncodedLen(len(part)))
-		size := len(s2.Encode(w.block[4:cap(w.block)], part))
+		size := len(s2.Encode(w.block[4:cap(w.block)], part)) //nolint:staticcheck // released nodes read S2
 		binary.BigEndian.PutUint32(w.block[:4], uint32(size))
 		if _, err := w.To.Write(w.block[:4+size]); err != nil {
 			return done, err
