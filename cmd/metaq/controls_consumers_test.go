@@ -120,6 +120,10 @@ func receivingByHTTP(ctx context.Context, c *cell) error {
 		if err != nil {
 			return err
 		}
+		if c.receivesOnce && len(got.Items) > 0 {
+			<-ctx.Done()
+			return nil
+		}
 	}
 }
 

@@ -88,7 +88,8 @@ type cell struct {
 	caveat  string // what the control has to say instead of acting; empty if it has to act
 	browser *http.Client
 
-	assigned atomic.Bool // a Kafka member has the partition
+	assigned     atomic.Bool // a Kafka member has the partition
+	receivesOnce bool        // a consumer over HTTP stops after its first message
 
 	mu       sync.Mutex // guards the following
 	handled  map[string]int

@@ -291,6 +291,7 @@ func copyOffsets(c *cell) {
 }
 
 func deleteOffsets(c *cell) {
+	c.receivesOnce = true // each receive over HTTP rightly gives a group without offsets new ones
 	c.start()
 	said, done := c.try("offset delete --group NAME --topic NAME --yes")
 	require.Equal(c, !c.saysCaveat(said), done, said)
