@@ -303,7 +303,7 @@ var Table = slices.Concat([]Setting{
 		binding: duration(func(s *Settings) *time.Duration { return &s.IdleTimeout }, time.Second, 24*time.Hour),
 	}, {
 		Name: "client-expiry", Group: "Limits", Default: "2m", Reloadable: true, RocketMQ: []string{"channelExpiredTimeout"},
-		Help:    "Time without a heartbeat after which a client is removed from its groups, even if it is still connected.",
+		Help:    "Time without a heartbeat after which a client is removed from its groups, even if it is still connected. It is checked every 10 s.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.ClientExpiry }, 10*time.Second, 24*time.Hour),
 	}, {
 		Name: "kafka-session-timeout", Group: "Limits", Default: "45s",

@@ -92,7 +92,7 @@ func run(ctx context.Context, cmd *cobra.Command, folder string, front net.Liste
 	for i, n := range nodes {
 		fmt.Fprintf(out, "  %-5d %-16s %s\n", i+1, n.Address, zone(i))
 	}
-	fmt.Fprintln(out, "\nType 1, 2 or 3 and Enter to kill that node, or to start it again. Type q or press Ctrl-C to end.")
+	fmt.Fprintln(out, "\nType 1, 2 or 3 and Enter to kill that node, or to start it again. Type q and Enter, or press Ctrl-C, to end.")
 	return obey(ctx, cmd, nodes, "http://"+address+"/console/nodes")
 }
 
