@@ -185,6 +185,30 @@ func TestWhatRocketMQCannotTakeIsNamedBeforeAnythingIsCopied(t *testing.T) {
 	require.NotContains(t, target.ok("topic list"), "plain")
 }
 
+func TestMovingBackWaitsForBindingsAndNamesLightQueues(t *testing.T) {
+	t.Parallel()
+	l, _ := startAtFollower(t)
+	target := startLive(t)
+	back := "export rocketmq --yes --to " + target.server
+	l.ok("topic create orders --queues 1")
+	l.ok("topic create audit --queues 1")
+	l.ok("route bind orders audit --name b --paused")
+	l.until("route show b", "paused")
+	a := l.connectAdmin()
+	_, err := a.Send(t.Context(), admin.Queue{Topic: "orders", Broker: "broker-a"},
+		admin.Outgoing{Body: []byte("paid"), Properties: [][2]string{{"INNER_MULTI_DISPATCH", "%LMQ%phone"}}})
+	require.NoError(t, err)
+	require.NoError(t, a.Commit(t.Context(), "%LMQ%phones", admin.Queue{Topic: "%LMQ%phone", Broker: "broker-a"}, 0))
+
+	l.says(exitFailed, "binding b has messages to forward (1)", back)
+	require.NotContains(t, target.ok("topic list"), "orders")
+	l.says(exitDone, "without --consumed their backlog too: %LMQ%phones", back+" --dry-run --without audit")
+	l.ok("route resume b")
+	l.until("export rocketmq --dry-run --to "+target.server, "nothing was changed")
+	l.says(exitDone, "copied 2 messages", back)
+	require.Equal(t, []string{"paid"}, target.bodies("audit"))
+}
+
 // planBack makes the plan of a move from a server to another one.
 func planBack(t *testing.T, from, to *metaqtest.Server) *moveback.Plan {
 	m := &moveback.Mover{

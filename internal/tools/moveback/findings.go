@@ -14,6 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
+	"github.com/metaqio/metaq/internal/usecases/routing"
+	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/message"
 )
@@ -70,6 +72,24 @@ func (p *Plan) checkUndecided(ctx context.Context) error {
 	}
 	if p.spools && len(spools.Unreported) > 0 || slices.ContainsFunc(spools.Partitions, func(s spooling.Partition) bool { return s.Waiting > 0 }) {
 		p.block("messages may wait in the spool of a node: see `metaq cluster spools`")
+	}
+	return nil
+}
+
+// checkBindings blocks the copy while a binding has yet to forward messages, which RocketMQ would never do.
+func (p *Plan) checkBindings(ctx context.Context) error {
+	bindings, err := apiclient.All[routing.Binding](ctx, p.API, "/bindings", 0)
+	if err != nil {
+		return err
+	}
+	var due routing.Binding // the list leaves out the server's own binding
+	if err := p.API.Do(ctx, http.MethodGet, "/bindings/"+graph.DueBinding.Name, nil, &due); err != nil && !isNotFound(err) {
+		return err
+	}
+	for _, b := range append(bindings, due) {
+		if (b.Lag > 0 || b.State == routing.Starting || len(b.Missing) > 0) && !slices.Contains(p.Without, string(b.To)) {
+			p.block("binding %s has messages to forward (%d): let it catch up, or delete it; see `metaq route show %[1]s`", b.Name, b.Lag)
+		}
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (m *Mover) Plan(ctx context.Context) (*Plan, error) {
 	}
 	readable := len(p.Blockers) == 0
 	if err == nil {
-		err = p.checkUndecided(ctx)
+		err = errors.Join(p.checkUndecided(ctx), p.checkBindings(ctx))
 	}
 	if err == nil && readable {
 		err = p.survey(ctx, unconsumed)
@@ -136,12 +136,16 @@ func (p *Plan) readProgress(ctx context.Context) (map[admin.Queue]map[string]int
 	all := map[admin.Queue]map[string]int64{}
 	return all, each(ctx, subscriptions, func(ctx context.Context, s admin.GroupTopic) error {
 		group, member, _ := strings.Cut(s.Group, "@")
-		if definitions.IsSystemGroup(group) || message.IsLight(s.Topic) || slices.Contains(p.Without, s.Topic) {
+		if message.IsLight(s.Topic) {
+			p.list("these groups lose their progress in light queues and lite topics, and without --consumed their backlog too", group)
+			return nil
+		}
+		if definitions.IsSystemGroup(group) || slices.Contains(p.Without, s.Topic) {
 			return nil
 		}
 		path := "/groups/" + url.PathEscape(group) + "/offsets/" + url.PathEscape(s.Topic) + "?member=" + url.QueryEscape(member)
 		queues, err := apiclient.All[manage.Progress](ctx, p.API, path, 0)
-		if refused, ok := errors.AsType[*problem.Problem](err); ok && refused.Status == http.StatusNotFound { // offsets can outlive their group
+		if isNotFound(err) { // offsets can outlive their group
 			return nil
 		}
 		p.mu.Lock()
@@ -160,6 +164,11 @@ func (p *Plan) readProgress(ctx context.Context) (map[admin.Queue]map[string]int
 		}
 		return err
 	})
+}
+
+func isNotFound(err error) bool {
+	refused, ok := errors.AsType[*problem.Problem](err)
+	return ok && refused.Status == http.StatusNotFound
 }
 
 // isCopied reports whether a topic goes to RocketMQ. The pieces of large bodies go with their messages.
