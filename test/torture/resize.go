@@ -59,17 +59,23 @@ func resizeTopic(a *actor) {
 		})
 		steps := &resizeSteps{begun.Routes, slices.Repeat([]time.Duration{start}, len(begun.Routes))}
 		a.until("end the resize", func() error {
-			for { // each new leader begins the step's wait again, so the time counts from the last fault
-				if err := a.followResize(steps, begun.Begun); err == nil || a.overdue(start) || !period.Sleep(a.ctx, time.Second) {
-					return err
-				}
-			}
+			return a.awaitResize(start, func() error { return a.followResize(steps, begun.Begun) })
 		})
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		t.resized = steps
 		return nil
 	})
+}
+
+// awaitResize repeats a request that needs the end of a resize. Each new leader begins the wait of the resize's step again, so the time counts
+// from the last fault.
+func (a *actor) awaitResize(start time.Duration, request func() error) error {
+	for {
+		if err := request(); err == nil || a.overdue(start) || !period.Sleep(a.ctx, time.Second) {
+			return err
+		}
+	}
 }
 
 // setBreakers holds or resumes the topic's groups. With a backlog in the old queues, they would begin the new ones too early unless the server prevents that.

@@ -81,7 +81,13 @@ func addQueue(a *actor) {
 		return
 	}
 	*added++
-	a.complete(a.operation(fmt.Sprint("grows to ", queues)), func() error {
+	grow := func() error {
 		return a.administer(http.MethodPatch, a.topic.path(), manage.TopicChange{Queues: &queues}, nil)
+	}
+	a.complete(a.operation(fmt.Sprint("grows to ", queues)), func() error {
+		if err := grow(); !hasStatus(err, http.StatusConflict) {
+			return err
+		}
+		return a.awaitResize(a.now(), grow)
 	})
 }
