@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,7 +41,7 @@ func playAll(t *testing.T, list []*column) {
 		t.Run(col.name, func(sub *testing.T) {
 			faults, err := w.play(col)
 			// An election ends requests and refills rate limits, so the column says nothing. On a slow machine there may be one at any time.
-			for w.currentTerms() != w.terms {
+			for w.currentTerms() != w.terms || errors.Is(err, errWaitsEnded) {
 				w.stop()
 				w = startCluster(t)
 				faults, err = w.play(col)
@@ -142,24 +143,31 @@ func (w *cluster) actUnderGuard(col *column, cells []*cell) (err error) {
 	return nil
 }
 
+// errWaitsEnded means that a column says nothing, because the last requests began only after the first had waited for longestWait.
+var errWaitsEnded = errors.New("the waits have ended before the withdrawal")
+
 // actDuringWait has all requests wait, withdraws their rights, and then stores their messages.
 func (w *cluster) actDuringWait(col *column, cells []*cell) (err error) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	counted, users := 0, map[string]credential{}
+	var counted atomic.Int64 // the requests under way that the shard's gauge counts
+	start, users := time.Now(), map[string]credential{}
 	for _, c := range cells {
 		waiter := *c // so that the preparation does not change what the request reads
 		waiter.wait, users[c.as.user] = longestWait, c.as
 		ended := make(chan struct{})
+		var count int64
+		if c.way.traits&uncounted == 0 {
+			count = 1
+		}
+		counted.Add(count)
 		requests.Go(func() {
+			defer counted.Add(-count)
 			defer close(ended)
 			waiter.act()
 			c.answer, c.refusal = waiter.answer, waiter.refusal
 		})
-		if c.way.traits&uncounted == 0 {
-			counted++
-		}
-		c.awaitWait(counted, ended)
+		c.awaitWait(&counted, ended)
 	}
 	if col.withdraw != nil {
 		for _, as := range users {
@@ -168,13 +176,17 @@ func (w *cluster) actDuringWait(col *column, cells []*cell) (err error) {
 		w.settle()
 		<-time.After(withdrawalTime)
 	}
+	if err == nil && time.Since(start) >= longestWait && !slices.ContainsFunc(cells, func(c *cell) bool { return c.broken != nil }) {
+		err = errWaitsEnded
+	}
 	each(cells, func(c *cell) { c.way.prepare(c) })
 	return err
 }
 
 // awaitWait returns when the cell's request waits. By then the shard's gauge counts so many requests.
-func (c *cell) awaitWait(counted int, ended <-chan struct{}) {
+func (c *cell) awaitWait(counted *atomic.Int64, ended <-chan struct{}) {
 	c.eventually("the request to wait", func() bool {
+		want := counted.Load() // first, because a request that ends leaves the count
 		select {
 		case <-ended:
 			c.must("", cmp.Or(c.refusal, errors.New("the request has not waited")))
@@ -184,7 +196,7 @@ func (c *cell) awaitWait(counted int, ended <-chan struct{}) {
 		}
 		n, err := c.waiting()
 		c.must("", err)
-		return n >= counted && c.way.traits&uncounted == 0
+		return int64(n) >= want && c.way.traits&uncounted == 0
 	})
 }
 
