@@ -42,9 +42,14 @@ func (c *checker) checkDestination(d *destination) {
 	r.checkOrder()
 }
 
+// addReading counts a copy once, although a removal that was called off and a later one have both read it.
 func (c *routeChecker) addReading(r reading) {
 	for number, places := range r.copies {
-		c.found[number] = append(c.found[number], places...)
+		for _, at := range places {
+			if !slices.Contains(c.found[number], at) {
+				c.found[number] = append(c.found[number], at)
+			}
+		}
 	}
 	for _, start := range r.starts {
 		c.expired += int(start.offset)

@@ -40,6 +40,14 @@ func removesCopies(from, to int) act {
 	}
 }
 
+// readsCopy records a further removal, whose reading has found a copy of the first message.
+func readsCopy(copied place) act {
+	return func(s *script) {
+		found := reading{copies: map[int][]place{s.first().number: {copied}}}
+		s.destination().removals = append(s.destination().removals, &shardReading{reading: found, removal: &event{start: second(30), end: second(40)}, complete: second(30)})
+	}
+}
+
 func resizesDestination(at int) act {
 	return func(s *script) { s.destination().resize = &event{start: second(at), end: second(at)} }
 }
@@ -100,6 +108,14 @@ var routingAnomalies = []anomaly{
 		misses: misses{"later": resizesDestination(21), "the source's queues": func(s *script) { happens(event{kind: operation, traits: MovesKeys, topic: s.topic}, 0, 9)(s) }},
 	},
 	{name: "copy that passes a barrier", rule: "routed in order", play: withinAResize},
+}
+
+func TestTwoReadingsOfOneCopyAreNoSecondCopy(t *testing.T) {
+	once := anomaly{play: both(routesFromStart(), readsCopy(at(0)))}
+	broken, _ := once.checkWith(readsCopy(at(0)))
+	require.Empty(t, broken)
+	broken, _ = once.checkWith(readsCopy(at(1)))
+	require.Equal(t, []string{"routed once"}, broken)
 }
 
 func TestABindingThatStartsInThePastMayBringOlderMessagesLater(t *testing.T) {
