@@ -313,6 +313,14 @@ final class Popping {
         Set<String> acknowledged = Restarts.restartUnder(rig, new Restarts.Traffic(rig, Restarts.impatient(rig), popped.topic, 3), "kill");
         Restarts.awaitAll(rig, inbox, acknowledged);
         Groups.pause(INVISIBLE.plusSeconds(2).toMillis());
-        Check.that(inbox.repeats() <= 64, "%d came twice", inbox.repeats());
+        long storedTwice = storedTwice(inbox);
+        Check.that(inbox.repeats() - storedTwice <= 64, "%d came twice, of which %d were stored twice", inbox.repeats(), storedTwice);
+    }
+
+    /** Counts the further copies that first deliveries show: a producer sends a message again if the kill took its answer. */
+    private static long storedTwice(Inbox inbox) {
+        List<Inbox.Arrival> first = inbox.all().stream().filter(a -> a.message().getReconsumeTimes() == 0).toList();
+        return first.stream().map(a -> a.message().getQueueId() + "/" + a.message().getQueueOffset()).distinct().count()
+            - first.stream().map(Inbox.Arrival::text).distinct().count();
     }
 }
