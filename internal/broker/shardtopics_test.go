@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -250,4 +251,50 @@ func TestACatalogSyncWakesWhenTheControlShardChanges(t *testing.T) {
 	}
 	cancel()
 	require.NoError(t, <-ended)
+}
+
+func TestATakeoverRepeatsTheDeletionsThatAShardHasLost(t *testing.T) {
+	s, ctx := newShardSet(t), t.Context()
+	s.format = entry.FormatIDs
+	control, lagging := s.brokers["a"], s.brokers["b"]
+	for _, name := range []string{"deleted", "reused"} {
+		s.put("", name, 1)
+		require.NoError(t, s.admin.PutGroup(ctx, entry.DefaultGroup(name)))
+	}
+	s.settle()
+	s.send("deleted", "b")
+
+	missed := s.syncs["b"]
+	delete(s.syncs, "b")
+	require.NoError(t, s.admin.DeleteTopic(ctx, "deleted"))
+	require.NoError(t, s.admin.DeleteTopic(ctx, "reused"))
+	require.NoError(t, s.admin.DeleteGroup(ctx, "deleted", true))
+	require.NoError(t, s.admin.DeleteGroupOn(ctx, "reused", "c", false))
+	s.settle()
+	s.syncs["b"] = missed
+
+	orphans := lagging.Orphans(control)
+	later := orphans.Topics[slices.IndexFunc(orphans.Topics, func(t entry.Topic) bool { return t.Name == "reused" })]
+	later.ID++ // another shard has got this one behind the end of the control shard's log
+	orphans.Topics = append(orphans.Topics, later, later)
+	orphans, err := control.RepeatDeletions(ctx, orphans)
+	require.NoError(t, err)
+	require.Equal(t, Orphans{Topics: []entry.Topic{later}}, orphans)
+	require.NoError(t, control.Adopt(ctx, orphans))
+	s.settle()
+	require.Empty(t, s.describe("deleted"))
+	require.Equal(t, "a:1q0m b:1q0m c:1q0m ", s.describe("reused"))
+	require.Equal(t, 0, len(lagging.Orphans(control).Groups)+len(lagging.Orphans(control).Topics))
+}
+
+func TestOnlyTheLatestDeletionsAreKept(t *testing.T) {
+	control := newShardSet(t).brokers["a"]
+	var rows []records.Change
+	for i := range keptDeletions + 2 {
+		rows = append(rows, deletions.Put(fmt.Sprintf("%016x/1", i), registry.DeletedTopic))
+	}
+	require.NoError(t, control.Records.WriteAll(t.Context(), rows[2:]...))
+	require.Empty(t, control.OldDeletions())
+	require.NoError(t, control.Records.WriteAll(t.Context(), rows[:2]...))
+	require.Equal(t, []records.Change{deletions.Delete("0000000000000000/1"), deletions.Delete("0000000000000001/1")}, control.OldDeletions())
 }

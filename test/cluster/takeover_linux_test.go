@@ -101,13 +101,7 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	old[0].putSingleQueues("orphan")
 	orphaned := old.sendSix("orphan", "orphan")
 	sent = append(sent, old.sendSix(topic, "second")...)
-	old[0].awaitStatus("copied", func(s health.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
-			return slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool {
-				return n.Address == standby[1].address && (!n.Up || n.BehindBytes > 0)
-			})
-		})
-	})
+	old[0].awaitCopied(standby[1])
 	standby[1].stop()
 	require.NoError(t, os.RemoveAll(control))
 	require.NoError(t, os.Rename(standby[1].path("control"), control))
@@ -121,13 +115,7 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	for _, n := range standby {
 		n.start(join)
 	}
-	for _, n := range standby {
-		n.awaitStatus("open", func(s health.Status) bool {
-			return len(s.Shards) == 3 && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
-				return !slices.ContainsFunc(s.Nodes, func(o health.NodeStatus) bool { return o.Address == n.address && o.Up })
-			})
-		})
-	}
+	standby.awaitOpen()
 	statement := standby[0].must("cluster", "takeover", "--dry-run")
 	require.Contains(t, statement, "broker-b: the log of "+standby[1].address+" is kept")
 	require.Contains(t, statement, "keep serving their clients and firing timers")
@@ -160,6 +148,62 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	old[0].start(old.join())
 	append(standby, old[0]).awaitWhole()
 	require.Contains(t, old[0].must("cluster", "status"), "salvaged messages: ")
+}
+
+func TestTakeoverKeepsADeletionThatOnlyTheControlShardHas(t *testing.T) {
+	if !long {
+		t.Skip("part of the long run: set METAQ_FAILOVERS")
+	}
+	t.Parallel()
+	old, standby := newGroup(t).form(3), newNode(t)
+	join := append(slices.Clone(old), standby).join()
+	standby.start(join, "--learner")
+	old[0].putSingleQueues("deleted")
+	old[0].must("group", "create", "leavers")
+	old.sendSix("deleted", "old")
+	old[0].awaitLearners(4, true)
+	old[0].awaitCopied(standby)
+
+	standby.stop()
+	lagging := standby.path("data/broker-b")
+	require.NoError(t, os.CopyFS(standby.path("lagging"), os.DirFS(lagging)))
+	standby.start(join)
+	old[0].must("topic", "delete", "deleted", "--yes")
+	old[0].must("group", "delete", "leavers", "--yes")
+	old[0].putSingleQueues(topic)
+	old[0].awaitCopied(standby)
+	standby.stop()
+	require.NoError(t, os.RemoveAll(lagging))
+	require.NoError(t, os.Rename(standby.path("lagging"), lagging))
+	for _, n := range old {
+		n.kill()
+	}
+
+	standby.start(join)
+	group{standby}.awaitOpen()
+	require.NotContains(t, standby.must("cluster", "takeover", "--yes"), "has taken from other shards")
+	require.NotContains(t, standby.must("topic", "list"), "deleted")
+	require.NotContains(t, standby.must("group", "list"), "leavers")
+}
+
+// awaitCopied waits until a learner has all entries of all shards.
+func (n *node) awaitCopied(learner *node) {
+	n.awaitStatus("copied", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+			return slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return n.Address == learner.address && (!n.Up || n.BehindBytes > 0) })
+		})
+	})
+}
+
+// awaitOpen waits until the nodes have opened the logs of three shards.
+func (g group) awaitOpen() {
+	for _, n := range g {
+		n.awaitStatus("open", func(s health.Status) bool {
+			return len(s.Shards) == 3 && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+				return !slices.ContainsFunc(s.Nodes, func(o health.NodeStatus) bool { return o.Address == n.address && o.Up })
+			})
+		})
+	}
 }
 
 // The main region is first cut off from the standby, so that it acknowledges what the standby never gets, and then from the clients too.

@@ -109,9 +109,6 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 		return err
 	}
 	var tombstones []entry.Command
-	if only != "" {
-		tombstones = append(tombstones, registry.Tombstone{Kind: registry.DeletedGroup, Name: name}.Put())
-	}
 	if cleanOffsets && only != "" && only != a.f.Store.Config().Name {
 		if err := a.requireShardFormat(ctx, "the progress of group "+name, only); err != nil {
 			return err
@@ -140,6 +137,8 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	}
 	if only == "" {
 		commands = a.f.Registry.WithTombstones(commands)
+	} else {
+		commands = append(commands, a.f.Registry.GroupTombstone(name, false)...)
 	}
 	if err := a.f.Store.Do(ctx, append(commands, tombstones...)...); err != nil {
 		return err

@@ -88,7 +88,7 @@ func (h *Host) Spread(ctx context.Context) {
 	})
 }
 
-// settle has all shards copy, and then drops the tombstones that every shard which they concern has seen.
+// settle has all shards copy, and then drops the tombstones that every shard which they concern has seen, and old deletions.
 func (h *Host) settle(ctx context.Context) error {
 	control := h.opts.Control
 	var keys []string
@@ -107,7 +107,7 @@ func (h *Host) settle(ctx context.Context) error {
 		return syncOp.Call(ctx, h.opts.Router, leader.Target{Shard: name, Identity: admission.ServerIdentity()}, at)
 	})
 	err := errors.Join(errs...)
-	var seen []records.Change
+	seen := control.OldDeletions()
 	for _, key := range keys {
 		if i := slices.Index(names, registry.ParseTombstone(key).Shard); err == nil || i >= 0 && errs[i] == nil {
 			seen = append(seen, tombstones.Delete(key))

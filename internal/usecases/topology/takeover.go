@@ -122,6 +122,7 @@ func (m *Service) CompleteTakeovers(ctx context.Context, failed func(error)) {
 
 // completeTakeover gives the control shard the topics and groups that only other shards have, and begins the shards anew that no survivor had.
 func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) error {
+	var all broker.Orphans
 	for _, f := range t.Forks {
 		if f.Shard == m.manage.Control() || !slices.Contains(m.router.Shards(), f.Shard) {
 			continue
@@ -130,9 +131,10 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 		if err != nil {
 			return err
 		}
-		if err := m.adopt(ctx, t.From, orphans); err != nil {
-			return err
-		}
+		all.Topics, all.Groups = append(all.Topics, orphans.Topics...), append(all.Groups, orphans.Groups...)
+	}
+	if err := m.adopt(ctx, t.From, all); err != nil {
+		return err
 	}
 	m.manage.Settle(ctx)
 	status, err := m.opts.Operator().Status(ctx)
@@ -148,10 +150,14 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 	return m.changeTakeover(ctx, t.From, func(stored *takeover.Takeover) { stored.Complete = true })
 }
 
-// adopt adds orphaned topics and groups to the control shard. It records their names first, because a later leader would no longer see them
-// as orphans.
+// adopt adds orphaned topics and groups to the control shard, unless that shard has deleted them. It records their names first, because a
+// later leader would no longer see them as orphans.
 func (m *Service) adopt(ctx context.Context, from string, o broker.Orphans) error {
-	err := m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
+	o, err := m.catalog.RepeatDeletions(ctx, o)
+	if err != nil {
+		return err
+	}
+	err = m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
 		for _, topic := range o.Topics {
 			if len(t.Adopted) < maxAdopted && !slices.Contains(t.Adopted, topic.Name) {
 				t.Adopted = append(slices.Clip(t.Adopted), topic.Name)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -17,6 +19,10 @@ import (
 // Tombstones is the table of the deletions that not all shards have copied yet. A key is KIND/NAME/RANDOM, or KIND@SHARD/NAME/RANDOM for
 // one shard. Part of the on-disk format.
 const Tombstones = "tombstones"
+
+// Deletions is the control shard's table of the latest deleted topics and groups, which outlasts their tombstones. A key is TIME/ID, and a
+// value the kind of the tombstone. Part of the on-disk format.
+const Deletions = "deletions"
 
 // The kinds of tombstones.
 const (
@@ -147,22 +153,35 @@ func (reg *Registry) WithTombstones(commands []entry.Command) []entry.Command {
 	if len(reg.Shards()) == 0 {
 		return commands
 	}
-	add := func(kind, name string) {
-		commands = append(commands, Tombstone{Kind: kind, Name: name}.Put())
-	}
-	if g, ok := commands[0].(*entry.DeleteGroup); ok && g.CleanOffsets {
-		add(DeletedOffsets, g.Name)
-	} else if ok {
-		add(DeletedGroup, g.Name)
+	if d, ok := commands[0].(*entry.DeleteGroup); ok {
+		commands = append(commands, reg.GroupTombstone(d.Name, d.CleanOffsets)...)
 	}
 	for _, c := range commands {
-		if t, ok := c.(*entry.DeleteTopic); ok {
-			if _, exists := reg.store.CatalogTopic(t.Name); exists || message.IsLight(t.Name) {
-				add(DeletedTopic, t.Name)
+		if d, ok := c.(*entry.DeleteTopic); ok {
+			if t, exists := reg.store.CatalogTopic(d.Name); exists || message.IsLight(d.Name) {
+				commands = append(commands, reg.recordDeletion(Tombstone{Kind: DeletedTopic, Name: d.Name}, t.ID)...)
 			}
 		}
 	}
 	return commands
+}
+
+// GroupTombstone returns the commands that make the other shards delete a group, and maybe its offsets. REQUIRES: Changing.
+func (reg *Registry) GroupTombstone(name string, withOffsets bool) []entry.Command {
+	t := Tombstone{Kind: DeletedGroup, Name: name}
+	if withOffsets {
+		t.Kind = DeletedOffsets
+	}
+	g, _ := reg.store.Group(name)
+	return reg.recordDeletion(t, g.ID)
+}
+
+// recordDeletion returns the commands that store a tombstone and, unless the ID is 0, a row of [Deletions].
+func (reg *Registry) recordDeletion(t Tombstone, id uint64) []entry.Command {
+	if id == 0 {
+		return []entry.Command{t.Put()}
+	}
+	return []entry.Command{t.Put(), &entry.PutRecord{Table: Deletions, Key: fmt.Sprintf("%016x/%d", reg.store.Now(), id), Value: strconv.Quote(t.Kind)}}
 }
 
 // Tombstone is a deletion that other shards have to repeat.
