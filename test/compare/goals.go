@@ -20,6 +20,7 @@ func (s goalSet) String() string { return s.name }
 
 var goalSets = []goalSet{
 	{"main", "Main goals", mainGoals},
+	{"manual", "The rows and charts of the manual", manualGoals()},
 	{"baseline", "The other loads of the manual against the earlier build", baselineGoals()},
 	{"further", "Further goals", furtherGoals},
 	{"transactions", "Kafka's transactions, with Kafka's Go client on both", transactionGoals},
@@ -76,21 +77,26 @@ var rabbitMQGoals = []goal{
 	{"The same, three nodes", "queues-temporary", "amqp-3-sync", "rabbitmq-3", 0, false},
 }
 
-// baselineGoals has the loads of the summary and of the latency chart that no main goal has.
-func baselineGoals() (list []goal) {
-	add := func(load, target string, tail bool) {
-		has := func(g goal) bool { return g.load == load && g.target == target }
-		if !slices.ContainsFunc(mainGoals, has) && !slices.ContainsFunc(list, has) {
-			list = append(list, goal{load, load, target, baselinePrefix + target, 0, tail})
-		}
-	}
+// manualGoals has the rows of the summary and the bars of the latency chart.
+func manualGoals() (list []goal) {
 	for _, p := range pairs {
-		add(p.load, p.target, false)
+		list = append(list, goal{p.load, p.load, p.target, p.against, 0, false})
 	}
 	for _, l := range loads {
 		if l.rate > 0 && l.queues == noQueues {
-			add(l.name, "metaq-async", true)
-			add(l.name, "metaq-sync", true)
+			list = append(list, goal{l.name, l.name, "metaq-async", "kafka", 0, true}, goal{l.name, l.name, "metaq-sync", "kafka", 0, true})
+		}
+	}
+	return list
+}
+
+// baselineGoals has the loads of the manual that no main goal has.
+func baselineGoals() (list []goal) {
+	for _, m := range manualGoals() {
+		has := func(g goal) bool { return g.load == m.load && g.target == m.target }
+		if !slices.ContainsFunc(mainGoals, has) && !slices.ContainsFunc(list, has) {
+			m.against = baselinePrefix + m.target
+			list = append(list, m)
 		}
 	}
 	return list
