@@ -150,10 +150,7 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	require.Contains(t, old[0].must("cluster", "status"), "salvaged messages: ")
 }
 
-func TestTakeoverKeepsADeletionThatOnlyTheControlShardHas(t *testing.T) {
-	if !long {
-		t.Skip("part of the long run: set METAQ_FAILOVERS")
-	}
+func TestTakeoverRepeatsADeletionThatOnlyTheControlShardHas(t *testing.T) {
 	t.Parallel()
 	old, standby := newGroup(t).form(3), newNode(t)
 	join := append(slices.Clone(old), standby).join()
