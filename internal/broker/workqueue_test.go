@@ -236,6 +236,34 @@ func TestCompetingConsumersOfAWorkQueueFinishEachMessageOnce(t *testing.T) {
 	require.Len(t, slices.Compact(all), total)
 }
 
+// The clock stands still, so each new lease has the time of the old receipt.
+func TestARequeueInSeveralEntriesEndsNoLaterLease(t *testing.T) {
+	const total = 100
+	f := newFIFO(t)
+	for range total {
+		r := benchSend()
+		r.Body = make([]byte, 100_000)
+		f.b.mustSend(t, &r)
+	}
+	receiveAll := func() (receipts []popping.Receipt, attempts int32) {
+		for len(receipts) < total {
+			got, err := f.b.Receive(t.Context(), tester, fifoRequest(work))
+			require.NoError(t, err)
+			for _, d := range got.Messages {
+				receipts, attempts = append(receipts, d.Receipt), max(attempts, d.Attempts)
+			}
+		}
+		return receipts, attempts
+	}
+	first, _ := receiveAll()
+	requeued := make(chan error, 1)
+	go func() { requeued <- f.b.Requeue(t.Context(), tester, first...) }()
+	_, attempts := receiveAll()
+	require.NoError(t, <-requeued)
+	require.EqualValues(t, 1, attempts)
+	f.expectDepth(0, total)
+}
+
 // drainWorkQueue requeues some first deliveries, and acknowledges the others. It returns their bodies.
 func (f *fifoRig) drainWorkQueue() (bodies []string, err error) {
 	for depth := (popping.Depth{Ready: 1}); depth.Ready > 0 && err == nil; depth, err = f.b.Depth(tester, "G", "T") {

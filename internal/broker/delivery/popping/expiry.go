@@ -126,7 +126,8 @@ func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
 		for i := range ended {
 			list[i].Ended = &ended[i]
 		}
-		return true, s.returnAll(ctx, term, list, s.postponeFailed(ctx))
+		_, err := s.returnAll(ctx, term, list, s.postponeFailed(ctx))
+		return true, err
 	case ok && next <= now:
 		return true, s.store.Do(ctx, &entry.EndPops{Before: now + 1})
 	}
@@ -181,15 +182,15 @@ func (s *Service) logDamaged(e *pop.Ended, err error) {
 		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.DoctorCommand)
 }
 
-// returnAll stores the outcome of as many redeliveries, found in the given term, as fit into an entry.
-func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery, failed failureHandler) error {
+// returnAll stores the outcome of as many redeliveries, found in the given term, as fit into an entry. It returns the stored ones.
+func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery, failed failureHandler) ([]redelivery, error) {
 	var list []redelivery
 	limit := min(returnBytes, s.store.Shard.MaxBatch()/2)
 	for _, r := range found {
 		r, err := s.planRedelivery(ctx, r)
 		if err != nil {
 			if err = failed(r.Ended, err); err != nil {
-				return err
+				return nil, err
 			}
 			continue
 		}
@@ -199,7 +200,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery
 		list = append(list, r)
 	}
 	if len(list) == 0 {
-		return nil
+		return nil, nil
 	}
 	list, err := s.storeReturned(ctx, term, list, failed, func(r *redelivery) entry.Command {
 		if r.stays {
@@ -208,7 +209,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery
 		return &entry.ReturnPops{Group: r.Group, Topic: r.Topic, Items: []entry.Acked{{Queue: r.Queue, Base: r.Offset, Bits: 1}}}
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i := range list {
 		r := &list[i]
@@ -233,7 +234,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery
 			}
 		}
 	}
-	return nil
+	return list, nil
 }
 
 // storeReturned stores redeliveries in one entry, each with the command from left that removes the message from its source. It returns the

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
 )
 
 // A receiver can end a lease before its time. One entry ends the lease and stores the message's copy, as Tend does in two. The log stores a copy
@@ -62,24 +63,35 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, configure fu
 	defer s.endReturning()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTime)
 	defer cancel()
+	returned := map[groupMessage]bool{} // another pop may lease these messages between two entries
 	for ctx.Err() == nil {
 		term := s.store.Term() // before the views
 		if term == 0 {
 			return refusal.ErrFollower
 		}
-		list := s.leased(receipts)
-		if len(list) == 0 {
-			return nil
-		}
+		list := slices.DeleteFunc(s.leased(receipts), func(r redelivery) bool { return returned[messageOf(r.Ended)] })
 		for i := range list {
 			configure(&list[i])
 		}
-		if err := s.returnAll(ctx, term, list, func(_ *pop.Ended, err error) error { return err }); err != nil {
+		stored, err := s.returnAll(ctx, term, list, func(_ *pop.Ended, err error) error { return err })
+		if err != nil || len(stored) == len(list) {
 			return err
+		}
+		for _, r := range stored {
+			returned[messageOf(r.Ended)] = true
 		}
 	}
 	return context.Cause(ctx)
 }
+
+// groupMessage identifies a message of a group, whichever lease it has.
+type groupMessage struct {
+	group, topic string
+	queue        int32
+	offset       message.QueueOffset
+}
+
+func messageOf(e *pop.Ended) groupMessage { return groupMessage{e.Group, e.Topic, e.Queue, e.Offset} }
 
 // endReturning releases the lock Service.returning once the outcome of the last entry written under the lock is known.
 func (s *Service) endReturning() {
