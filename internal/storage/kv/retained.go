@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -237,7 +236,7 @@ func (s *Store) Reclaim() error {
 		return err
 	}
 	for _, r := range ranges {
-		if err := s.state.unlessAbandoned(func() error { return pebbleDB(s).Compact(context.Background(), r[0], r[1], false) }); err != nil {
+		if err := s.compact(r[0], r[1]); err != nil {
 			return fmt.Errorf("compact released records: %w", err)
 		}
 	}

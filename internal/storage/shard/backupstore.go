@@ -130,7 +130,7 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 		return err
 	}
 	s.remembered.Store(int64(max(copied, before)))
-	return errors.Join(s.forgetReleased(from.Reader, released), m.Reclaim())
+	return errors.Join(s.forgetReleased(from.Reader, released), m.Reclaim(), m.CompactViewKeys())
 }
 
 // forgetReleased deletes a snapshot's release markers, which the backup store has applied.

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -131,6 +132,41 @@ func TestAReplicaWithAnIncompleteSecondCopyNeedsASnapshot(t *testing.T) {
 	require.NoError(t, replicated.fs.RemoveAll("shard/views"))
 	_, err := replicated.open()
 	require.ErrorIs(t, err, shard.ErrNeedsSnapshot)
+}
+
+func TestTheSecondCopyKeepsNoOutdatedKeys(t *testing.T) {
+	const topics, topicBytes = 100, 4000
+	set := setup{segment: 64 << 10, fs: vfs.NewMem(), keys: true}
+	r := mustOpen(t, set)
+	for i := range topics {
+		put := putTopic(fmt.Sprint("large-", i), 1)
+		put.Topic.Attributes = map[string]string{"description": strings.Repeat("x", topicBytes)}
+		r.command(t, put)
+	}
+	at := precious(t, r, 200)
+	r.command(t, popOf(at))
+	for range 10 {
+		precious(t, r, 200)
+		segments := r.Log().Segments()
+		r.command(t, &entry.DropLog{Before: segments[len(segments)-1].Start, Reason: "test"})
+		r.CheckpointNow()
+		require.InEpsilon(t, topics*topicBytes, folderBytes(t, set.fs, "shard/memory"), 0.5)
+	}
+	require.NoError(t, r.Close())
+	require.NoError(t, set.fs.RemoveAll("shard/views"))
+	requireStill(t, set, at)
+}
+
+func folderBytes(t *testing.T, fs vfs.FS, dir string) (sum int64) {
+	t.Helper()
+	names, err := fs.List(dir)
+	require.NoError(t, err)
+	for _, name := range names {
+		info, err := fs.Stat(fs.PathJoin(dir, name))
+		require.NoError(t, err)
+		sum += info.Size()
+	}
+	return sum
 }
 
 // damageKeyIndex changes the header of each file of the key index.
