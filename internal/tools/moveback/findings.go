@@ -87,9 +87,14 @@ func (p *Plan) checkBindings(ctx context.Context) error {
 		return err
 	}
 	for _, b := range append(bindings, due) {
-		if (b.Lag > 0 || b.State == routing.Starting || len(b.Missing) > 0) && !slices.Contains(p.Without, string(b.To)) {
-			p.block("binding %s has messages to forward (%d): let it catch up, or delete it; see `metaq route show %[1]s`", b.Name, b.Lag)
+		if b.Lag == 0 && b.State != routing.Starting && len(b.Missing) == 0 || slices.Contains(p.Without, string(b.To)) {
+			continue
 		}
+		advice := "let it catch up, or delete it"
+		if b.Name == graph.DueBinding.Name {
+			advice = "let it catch up"
+		}
+		p.block("binding %s has messages to forward (%d): %s; see `metaq route show %[1]s`", b.Name, b.Lag, advice)
 	}
 	return nil
 }
