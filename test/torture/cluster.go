@@ -25,7 +25,8 @@ type Cluster interface {
 	Restart(address string)
 	// Kill ends a node with SIGKILL, and keeps it down until start is called.
 	Kill(address string) (start func())
-	// AllowExit lets a node exit by itself until end is called. At any other time that is a violation.
+	// AllowExit lets a node exit by itself until end is called. At any other time that is a violation, unless the node has found
+	// damaged views in a folder that the caller has had.
 	AllowExit(address string) (end func())
 	// Folder returns the data folder of a node that is down. It is valid until the caller waits for anything.
 	Folder(address string) (disk vfs.FS, folder string)
