@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,14 +49,15 @@ func (a *Admin) RunOn(cmd *cobra.Command, broker string, fn func(ctx context.Con
 	})
 }
 
-// UseCases is a client for the administrative operations (use cases) of one MetaQ server or cluster.
+// UseCases is a client for the administrative operations (use cases) of one MetaQ server or cluster. Do and Once are safe for concurrent use.
 type UseCases struct {
 	apiclient.Client
 	Shards  []string       // all of the server, the control shard first; nil for a caller without a right on the cluster
 	brokers []admin.Broker // that the command is about
 	names   *admin.Client  // knows the current leaders; nil unless the brokers are replicated
 
-	requests int // calls of Do and Once
+	mu       sync.Mutex // guards Address and requests
+	requests int        // calls of Do and Once
 }
 
 // UseCases finds the server whose shards are the brokers that a command is about. It returns nil if there is none: with Apache RocketMQ,
@@ -93,11 +95,21 @@ func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*
 
 // choose sets the address to that of the control shard, which serves the requests. Other shards pass a request on, and may repeat it.
 func (u *UseCases) choose(brokers []admin.Broker) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	if len(u.Shards) == 0 { // any shard can name them, but one may be without a leader
 		u.Address = brokers[rand.N(len(brokers))].Addr
 	} else if i := slices.IndexFunc(brokers, func(b admin.Broker) bool { return b.Name == u.Shards[0] }); i >= 0 {
 		u.Address = brokers[i].Addr
 	}
+}
+
+// current returns a client for the chosen address, and adds to the count of requests.
+func (u *UseCases) current(requests int) *apiclient.Client {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.requests += requests
+	return new(u.Client)
 }
 
 // unlessAbsent returns the error of the first request, or nil if the error only shows that the server has no use cases for commands.
@@ -116,10 +128,9 @@ func (u *UseCases) unlessAbsent(err error) error {
 
 // Do is [apiclient.Client.Do] with retries during leader changes. The request must be idempotent.
 func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) error {
-	u.requests++
 	var first error
-	for deadline := time.Now().Add(failoverTimeouts * u.Timeout); ; {
-		err := u.Client.Do(ctx, method, path, in, out)
+	for client, deadline := u.current(1), time.Now().Add(failoverTimeouts*u.Timeout); ; client = u.current(0) {
+		err := client.Do(ctx, method, path, in, out)
 		switch code := ProblemCode(err); {
 		case err == nil, first != nil && method == http.MethodDelete && (code == "topic-not-found" || code == "group-not-found" || code == "no-offset"):
 			return nil
@@ -138,8 +149,7 @@ func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) err
 
 // Once makes a request without a body or a result, and does not repeat it.
 func (u *UseCases) Once(ctx context.Context, method, path string) error {
-	u.requests++
-	return u.Client.Do(ctx, method, path, nil, nil)
+	return u.current(1).Do(ctx, method, path, nil, nil)
 }
 
 // transient reports whether an error can end with the election of a leader.
