@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -77,6 +78,18 @@ func pushing(options ...client.ConsumerOption) func(context.Context, *cell) erro
 	}
 }
 
+// finishAll finishes the messages of an answer side by side. One after the other, a busy machine would fail fewer of them in 30 s than a
+// breaker needs.
+func finishAll[M any](messages []M, finish func(M) error) error {
+	failures := make([]error, len(messages))
+	var running sync.WaitGroup
+	for i, m := range messages {
+		running.Go(func() { failures[i] = finish(m) })
+	}
+	running.Wait()
+	return errors.Join(failures...)
+}
+
 func receivingByPop(ctx context.Context, c *cell) error {
 	conn, err := c.connect()
 	if err != nil {
@@ -90,13 +103,12 @@ func receivingByPop(ctx context.Context, c *cell) error {
 	defer receiver.Close()
 	for {
 		deliveries, err := receiver.Receive(ctx, 32)
-		for _, d := range deliveries {
+		err = errors.Join(err, finishAll(deliveries, func(d *client.Delivery) error {
 			if failure := c.handle(ctx, string(d.Body)); failure != nil {
-				err = errors.Join(err, receiver.Fail(ctx, d, client.RetryAfter(retryPause, failure)))
-			} else {
-				err = errors.Join(err, receiver.Ack(ctx, d))
+				return receiver.Fail(ctx, d, client.RetryAfter(retryPause, failure))
 			}
-		}
+			return receiver.Ack(ctx, d)
+		}))
 		if err != nil {
 			return err
 		}
@@ -108,15 +120,15 @@ func receivingByHTTP(ctx context.Context, c *cell) error {
 		return c.api.Do(ctx, http.MethodPost, fmt.Sprintf("/topics/%s/%s?group=%[1]s%[3]s", c.name, verb, query), in, out)
 	}
 	for {
-		var got manage.Page[struct{ Receipt, Body string }]
+		type item struct{ Receipt, Body string }
+		var got manage.Page[item]
 		err := post("receive", fmt.Sprintf("&max=32&wait=5s&invisible=%v", leaseTime), nil, &got)
-		for _, d := range got.Items {
+		err = errors.Join(err, finishAll(got.Items, func(d item) error {
 			if c.handle(ctx, d.Body) != nil {
-				err = errors.Join(err, post("extend", fmt.Sprintf("&invisible=%v", retryPause), map[string]string{"receipt": d.Receipt}, nil))
-			} else {
-				err = errors.Join(err, post("ack", "", map[string][]string{"receipts": {d.Receipt}}, nil))
+				return post("extend", fmt.Sprintf("&invisible=%v", retryPause), map[string]string{"receipt": d.Receipt}, nil)
 			}
-		}
+			return post("ack", "", map[string][]string{"receipts": {d.Receipt}}, nil)
+		}))
 		if err != nil {
 			return err
 		}
@@ -202,18 +214,19 @@ func (g grpcConsumer) receive(ctx context.Context) error {
 		Group: g.resource, MessageQueue: &v2.MessageQueue{Topic: g.resource, Broker: &v2.Broker{Name: messageShard}}, BatchSize: 32,
 		InvisibleDuration: durationpb.New(leaseTime), LongPollingTimeout: durationpb.New(5 * time.Second),
 	})
+	var messages []*v2.Message
 	for err == nil {
 		var answer *v2.ReceiveMessageResponse
 		answer, err = stream.Recv()
 		err = grpcError(answer, err)
 		if answer.GetMessage() != nil {
-			err = g.finish(ctx, answer.GetMessage())
+			messages = append(messages, answer.GetMessage())
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		return nil
+		err = nil
 	}
-	return err
+	return errors.Join(err, finishAll(messages, func(m *v2.Message) error { return g.finish(ctx, m) }))
 }
 
 func (g grpcConsumer) finish(ctx context.Context, m *v2.Message) error {

@@ -254,7 +254,7 @@ func (c *cell) fill(text string) string {
 
 // try runs a command, and returns all that it prints.
 func (c *cell) try(line string) (output string, ok bool) {
-	code, stdout, stderr := metaq(append(strings.Fields(c.fill(line)), "--server", c.follower)...)
+	code, stdout, stderr := metaq(append(strings.Fields(c.fill(line)), "--server", c.follower, "--timeout", cellPatience.String())...)
 	return stdout + stderr, code == exitDone
 }
 
