@@ -2,10 +2,12 @@ package shard_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -155,6 +157,38 @@ func TestTheSecondCopyKeepsNoOutdatedKeys(t *testing.T) {
 	require.NoError(t, r.Close())
 	require.NoError(t, set.fs.RemoveAll("shard/views"))
 	requireStill(t, set, at)
+}
+
+func TestRequestsForACheckpointDoNotPileUpBehindTheSecondCopy(t *testing.T) {
+	set := setup{segment: 64 << 10, fs: vfs.NewMem()}
+	r := mustOpen(t, set)
+	precious(t, r, 200)
+	require.NoError(t, r.Close())
+
+	var updates atomic.Int64
+	release := make(chan struct{})
+	set.running, set.fs = true, errorfs.Wrap(set.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpLock && strings.HasPrefix(op.Path, "shard/memory") {
+			updates.Add(1)
+			<-release
+		}
+		return nil
+	}))
+	r = mustOpen(t, set)
+	stored := make(chan struct{})
+	drop := &shard.Batch{Done: func(*shard.Batch) { close(stored) }}
+	drop.Command(&entry.DropLog{Before: r.Log().Segments()[2].Start, Reason: "test"})
+	r.Submit(drop)
+	<-stored
+	r.CheckpointNow()
+	require.Eventually(t, func() bool { return updates.Load() > 0 }, time.Minute, time.Millisecond)
+	for range 100 {
+		r.CheckpointNow()
+		runtime.Gosched()
+	}
+	close(release)
+	require.NoError(t, r.Close())
+	require.Less(t, updates.Load(), int64(10))
 }
 
 func folderBytes(t *testing.T, fs vfs.FS, dir string) (sum int64) {

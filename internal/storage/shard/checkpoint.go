@@ -21,6 +21,8 @@ type checkpoint struct {
 	busy        atomic.Bool      // one is being written
 	skipped     atomic.Bool      // one was not written: a later one would lack its changes
 	again       atomic.Bool      // another one was asked for meanwhile
+	dropping    sync.Mutex       // held while segments are deleted meanwhile
+	dropWaits   atomic.Bool      // a goroutine waits for dropping
 	at          atomic.Int64     // position of the last one that is on the disk
 	writing     sync.WaitGroup
 	drop        atomic.Int64   // retention gave up everything before; segments follow when a checkpoint is past them
@@ -253,10 +255,24 @@ func (s *Shard) CheckpointNow() {
 	s.do(func() {
 		s.checkpoint.again.Store(!s.opts.Manual) // first: it may end now
 		if s.checkpoint.busy.Load() && !s.opts.Manual {
-			s.checkpoint.writing.Go(func() { s.dropSegments(false) })
+			s.dropBesideCheckpoint()
 			return
 		}
 		s.checkpoint.again.Store(false)
 		s.beginCheckpoint()
+	})
+}
+
+// dropBesideCheckpoint deletes expired segments in the background. One goroutine does so and at most one waits, because each would update the
+// backup store again, and the checkpoint would wait for all of them.
+func (s *Shard) dropBesideCheckpoint() {
+	if s.checkpoint.dropWaits.Swap(true) {
+		return
+	}
+	s.checkpoint.writing.Go(func() {
+		s.checkpoint.dropping.Lock()
+		defer s.checkpoint.dropping.Unlock()
+		s.checkpoint.dropWaits.Store(false)
+		s.dropSegments(false)
 	})
 }
