@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,7 +24,7 @@ type rig struct {
 	nodes    testcluster.Cluster
 	settings []map[string]string
 	servers  []*server.Server
-	errors   atomic.Int32
+	errors   testcluster.ErrorLog
 	disk     *testcluster.Disk
 	ahead    atomic.Int64 // of the servers' clocks
 }
@@ -54,13 +53,8 @@ func (r *rig) start(i int) {
 	r.nodes[i].Start(r.t.Context(), testcluster.Config{Settings: r.settings[i], Join: r.nodes, AMQP: true, Configure: func(o *server.Options) {
 		o.Disk = r.disk
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
-		o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
+		o.Log = slog.New(slog.NewTextHandler(&r.errors, &slog.HandlerOptions{Level: slog.LevelError}))
 	}})
-}
-
-func (r *rig) Write(line []byte) (int, error) {
-	r.errors.Add(1)
-	return os.Stderr.Write(line)
 }
 
 func (r *rig) restart(i int) {

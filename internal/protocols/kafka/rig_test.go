@@ -7,10 +7,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,7 +28,7 @@ type rig struct {
 	nodes    testcluster.Cluster
 	settings []map[string]string
 	servers  []*server.Server // nil for a node that is stopped
-	errors   atomic.Int32
+	errors   testcluster.ErrorLog
 }
 
 func newRig(t testing.TB, size int, settings map[string]string) *rig {
@@ -54,14 +52,8 @@ func newRig(t testing.TB, size int, settings map[string]string) *rig {
 
 func (r *rig) start(i int) {
 	r.nodes[i].Start(r.t.Context(), testcluster.Config{Settings: r.settings[i], Join: r.nodes, Kafka: true, Configure: func(o *server.Options) {
-		o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
+		o.Log = slog.New(slog.NewTextHandler(&r.errors, &slog.HandlerOptions{Level: slog.LevelError}))
 	}})
-}
-
-// Write counts the errors in the servers' logs.
-func (r *rig) Write(line []byte) (int, error) {
-	r.errors.Add(1)
-	return os.Stderr.Write(line)
 }
 
 func (r *rig) restart(i int) {

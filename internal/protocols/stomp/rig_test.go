@@ -6,11 +6,9 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,7 +26,7 @@ type rig struct {
 	nodes   testcluster.Cluster
 	servers []*server.Server
 	disk    *testcluster.Disk
-	errors  atomic.Int32
+	errors  testcluster.ErrorLog
 }
 
 func newRig(t *testing.T, size int, settings map[string]string) *rig {
@@ -42,7 +40,7 @@ func newRig(t *testing.T, size int, settings map[string]string) *rig {
 		maps.Copy(own, settings)
 		n.Start(t.Context(), testcluster.Config{Settings: own, Join: r.nodes, AMQP: true, STOMP: true, Configure: func(o *server.Options) {
 			o.Disk = r.disk
-			o.Log = slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelError}))
+			o.Log = slog.New(slog.NewTextHandler(&r.errors, &slog.HandlerOptions{Level: slog.LevelError}))
 		}})
 	}
 	for _, n := range r.nodes {
@@ -53,11 +51,6 @@ func newRig(t *testing.T, size int, settings map[string]string) *rig {
 	}
 	t.Cleanup(func() { require.Zero(t, r.errors.Load(), "errors in the log") })
 	return r
-}
-
-func (r *rig) Write(line []byte) (int, error) {
-	r.errors.Add(1)
-	return os.Stderr.Write(line)
 }
 
 // conn is a connection whose requests have to succeed.
