@@ -22,6 +22,7 @@ func TestClassicClientsUseTwoClustersAsOne(t *testing.T) {
 	west.form(1, flags("west", east)...)
 	awaitRegistration := func() {
 		for _, n := range slices.Concat(east, west) {
+			n.lead() // each node has its own registrations, but a follower answers with the leader's
 			n.admin(func(ctx context.Context, a *admin.Client) error {
 				brokers, err := a.Brokers(ctx)
 				return errorUnless(err == nil && len(brokers) == 2, "a cluster has not registered")
