@@ -148,6 +148,7 @@ func runSetUps(ctx context.Context) {
 	for _, p := range chosen {
 		runScenarios(ctx, 3, "-"+p.name, p.start, "--set=trusted-proxies=127.0.0.1")
 	}
+	runningProxies.Wait() // a context kills its process in the background, which the end of this program would prevent
 }
 
 // lastNode of three is a follower of two shards.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -37,7 +38,8 @@ var proxies = []proxy{
 }
 
 var (
-	started atomic.Int32 // proxies
+	started        atomic.Int32 // proxies
+	runningProxies sync.WaitGroup
 
 	nodeInConfig   = regexp.MustCompile(`node-([a-c]):\d+`)
 	listenInConfig = regexp.MustCompile(`(listen|bind) :?(\d+)`)
@@ -76,7 +78,7 @@ func (p proxy) start(ctx context.Context, c cluster) (*server, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	go func() { _ = cmd.Wait() }() // it is killed
+	runningProxies.Go(func() { _ = cmd.Wait() }) // it is killed
 	front := *c[0]
 	front.GRPC, front.GRPCWithTLS = host+":8081", host+":8443"
 	starting, cancel := context.WithTimeout(ctx, limit/6)
