@@ -4,10 +4,13 @@ package commitlog
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -38,9 +41,35 @@ func cachedLog(t *testing.T, cache *Cache) *Log {
 // coldLog is a cachedLog that has left the page cache.
 func coldLog(t *testing.T, cache *Cache) *Log {
 	l := cachedLog(t, cache)
-	l.Evict(0, cachedLogEnd)
-	require.Zero(t, cachedBytes(l, 0, cachedLogEnd))
+	evictFully(t, l, 0, cachedLogEnd)
 	return l
+}
+
+// evictFully takes a range out of the page cache. One eviction skips the pages that the kernel is moving to compact memory.
+func evictFully(t *testing.T, l *Log, from, to message.Position) {
+	require.Eventually(t, func() bool {
+		l.Evict(from, to)
+		return cachedBytes(l, from, to) == 0
+	}, time.Minute, time.Millisecond)
+}
+
+// watchCompaction returns a check of the cached bytes after evictions. The check is exact, except for the pages that the kernel has
+// isolated for compaction since this call: an eviction skips such a page.
+func watchCompaction(t *testing.T) (requireCached func(want, got int64, why ...any)) {
+	isolatedPages := func() (pages int64) {
+		counters, err := os.ReadFile("/proc/vmstat")
+		require.NoError(t, err)
+		if _, value, found := strings.Cut(string(counters), "\ncompact_isolated "); found { // a kernel may be built without compaction
+			_, err = fmt.Sscan(value, &pages)
+			require.NoError(t, err)
+		}
+		return pages
+	}
+	before := isolatedPages()
+	return func(want, got int64, why ...any) {
+		require.GreaterOrEqual(t, got, want, why...)
+		require.LessOrEqual(t, got, want+(isolatedPages()-before)*pageBytes, why...)
+	}
 }
 
 // cachedBytes asks the kernel how much of a range the page cache has.
@@ -70,6 +99,7 @@ func replay(t *testing.T, l *Log, from, to message.Position, spare int64) (charg
 }
 
 func TestAReplayStaysWithinTheCacheAndPaysForEveryPage(t *testing.T) {
+	requireCached := watchCompaction(t)
 	var cache Cache
 	cache.SetLimit(2 * mib)
 	l := coldLog(t, &cache)
@@ -80,33 +110,35 @@ func TestAReplayStaysWithinTheCacheAndPaysForEveryPage(t *testing.T) {
 	cold, _ := cache.Bytes()
 	require.InDelta(t, 2*mib, cold, 0.6*mib)
 	require.LessOrEqual(t, cold, int64(2*mib))
-	require.Equal(t, cold, cachedBytes(l, 0, cachedLogEnd), "although the reader had mapped the pages")
+	requireCached(cold, cachedBytes(l, 0, cachedLogEnd), "although the reader had mapped the pages")
 	require.True(t, l.Resident(11*mib-pageBytes, pageBytes))
-	require.False(t, l.Resident(8*mib, pageBytes), "the map does not remember an evicted page")
+	requireCached(0, cachedBytes(l, 8*mib, 8*mib+pageBytes))
+	require.Equal(t, cachedBytes(l, 8*mib, 8*mib+pageBytes) > 0, l.Resident(8*mib, pageBytes), "the map does not remember an evicted page")
 }
 
 func TestLogsShareACache(t *testing.T) {
+	requireCached := watchCompaction(t)
 	var cache Cache
 	cache.SetLimit(mib)
 	first, second := coldLog(t, &cache), coldLog(t, &cache)
 	replay(t, first, 0, mib, 0)
 	replay(t, second, 0, mib/2, 0)
-	require.EqualValues(t, mib/2, cachedBytes(first, 0, cachedLogEnd))
+	requireCached(mib/2, cachedBytes(first, 0, cachedLogEnd))
 	require.NoError(t, first.Close())
 	replay(t, second, mib/2, 2*mib, 0)
-	require.EqualValues(t, mib, cachedBytes(second, 0, cachedLogEnd))
+	requireCached(mib, cachedBytes(second, 0, cachedLogEnd))
 
 	cache.SetLimit(0)
 	replay(t, second, 2*mib, 4*mib, 0)
-	require.EqualValues(t, 3*mib, cachedBytes(second, 0, cachedLogEnd))
+	requireCached(3*mib, cachedBytes(second, 0, cachedLogEnd))
 }
 
 func TestAReplayEvictsOnlyWhatItHasRead(t *testing.T) {
 	var cache Cache
 	cache.SetLimit(mib)
 	l := cachedLog(t, &cache)
-	l.Evict(0, 2*mib)
-	l.Evict(4*mib, cachedLogEnd)
+	evictFully(t, l, 0, 2*mib)
+	evictFully(t, l, 4*mib, cachedLogEnd)
 	replay(t, l, 0, 10*mib, mib/2)
 	require.EqualValues(t, 2*mib, cachedBytes(l, 2*mib, 4*mib))
 }
@@ -135,7 +167,7 @@ func TestPagesThatAnotherReaderLoadsCostNothing(t *testing.T) {
 	require.EqualValues(t, 2*mib, fetchOne(l, 0, 3*mib, 0))
 	require.EqualValues(t, 3*mib, cachedBytes(l, 0, cachedLogEnd))
 	m.Unclaim(pagecache.Extent{From: mib, To: 2 * mib})
-	l.Evict(0, 4*mib)
+	evictFully(t, l, 0, 4*mib)
 	require.EqualValues(t, 3*mib, fetchOne(l, 0, 3*mib, 0))
 }
 
@@ -166,6 +198,7 @@ func TestFetchReadsNothingBehindTheTail(t *testing.T) {
 }
 
 func TestLargeRecordsLeaveTheCacheOldestFirst(t *testing.T) {
+	requireCached := watchCompaction(t)
 	var cache Cache
 	cache.SetLimit(4 * mib)
 	l := cachedLog(t, &cache)
@@ -173,8 +206,8 @@ func TestLargeRecordsLeaveTheCacheOldestFirst(t *testing.T) {
 	for _, pos := range []message.Position{0, 4 * mib, 6 * mib, 8 * mib} {
 		l.CountLarge(pos, 2*mib)
 	}
-	require.Zero(t, cachedBytes(l, 0, 2*mib)+cachedBytes(l, 4*mib, 6*mib))
-	require.EqualValues(t, 8*mib, cachedBytes(l, 0, cachedLogEnd), "the newest stay, and the small records between them")
+	requireCached(0, cachedBytes(l, 0, 2*mib)+cachedBytes(l, 4*mib, 6*mib))
+	requireCached(8*mib, cachedBytes(l, 0, cachedLogEnd), "the newest stay, and the small records between them")
 }
 
 func TestOverlappingRangesAreReadAsOne(t *testing.T) {
@@ -190,7 +223,7 @@ func TestFetchReadsTheBaseOfAPackedRecord(t *testing.T) {
 	require.NoError(t, err)
 	_, err = file.WriteAt([]byte{0x80 | distance>>8, distance & 0xFF}, member)
 	require.NoError(t, errors.Join(err, file.Sync(), file.Close()))
-	l.Evict(0, cachedLogEnd)
+	evictFully(t, l, 0, cachedLogEnd)
 	require.EqualValues(t, distance+pageBytes, l.FetchRecords(1, func(int) (message.Position, int) { return member, 300 }, 0))
 	require.True(t, l.Resident(member-distance, distance))
 }

@@ -5,6 +5,7 @@ package commitlog
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -44,8 +45,10 @@ func TestWhatIsEvictedIsReadFromTheDisk(t *testing.T) {
 	require.NoError(t, l.Sync())
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(o.Dir, &disk))
-	l.Evict(-evictStep, evictStep+1)
-	require.Equal(t, disk.Type == unix.TMPFS_MAGIC, l.Resident(all[0].pos, 100), "only a disk in memory keeps it")
+	require.Eventually(t, func() bool { // one eviction skips a page that the kernel is moving
+		l.Evict(-evictStep, evictStep+1)
+		return l.Resident(all[0].pos, 100) == (disk.Type == unix.TMPFS_MAGIC)
+	}, time.Minute, time.Millisecond, "only a disk in memory keeps it")
 	require.True(t, l.Resident(evictStep, 100))
 	_, err := l.FrameAt(all[0].pos)
 	require.NoError(t, err)

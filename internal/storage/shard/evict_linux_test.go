@@ -42,7 +42,10 @@ func TestOnlyAFollowerGivesUpThePageCache(t *testing.T) {
 	require.GreaterOrEqual(t, shard.Evict(follower.Shard, 0), end)
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(".", &disk))
-	require.Equal(t, disk.Type == unix.TMPFS_MAGIC, follower.Log().Resident(0, 100), "only a disk in memory keeps it")
+	require.Eventually(t, func() bool { // one eviction skips a page that the kernel is moving
+		shard.Evict(follower.Shard, 0)
+		return follower.Log().Resident(0, 100) == (disk.Type == unix.TMPFS_MAGIC)
+	}, time.Minute, time.Millisecond, "only a disk in memory keeps it")
 	require.Equal(t, body, follower.body(t, "T", 0, 0))
 }
 
