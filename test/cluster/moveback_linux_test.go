@@ -82,7 +82,8 @@ func (m *move) moveBack(brokers ...string) {
 	if !m.source.timers { // else a lease may have ended meanwhile
 		require.Contains(t, again.said(), "copied 0 messages and 0 delayed messages")
 	}
-	letters := m.via.count("%DLQ%retrying")
+	// Compared before the consumers start: a message that was failing while its consumer stopped becomes a dead letter once more.
+	require.Equal(t, m.via.count("%DLQ%retrying"), target.count("%DLQ%retrying"))
 	for _, n := range m.nodes {
 		n.kill()
 	}
@@ -92,7 +93,6 @@ func (m *move) moveBack(brokers ...string) {
 	c.awaitConsumed()
 	m.note("each group has each message")
 	c.judgeBack(paused)
-	require.Subset(t, target.count("%DLQ%retrying"), letters)
 	target.requireUnusual()
 }
 
