@@ -450,7 +450,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
 	if n.cluster != nil {
-		c.Logs, c.RetainedBytes, c.Shards, c.Others = n.logs, n.retainedBytes, n.Shards, otherShards{n}
+		c.Logs, c.RetainedBytes, c.Shards, c.Others = n.logs, n.retainedBytes, n.routedShards, otherShards{n}
 	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {

@@ -92,6 +92,14 @@ func (n *Server) Shards() []string {
 	return n.host.Names()
 }
 
+// routedShards is Shards for callers that may have a state lock.
+func (n *Server) routedShards() []string {
+	if n.host == nil {
+		return n.Shards()
+	}
+	return n.host.RoutedNames()
+}
+
 // Brokers returns the brokers of the shards that have a replica on this node, the control shard's first.
 func (n *Server) Brokers() []*broker.Broker {
 	return append([]*broker.Broker{n.broker}, n.host.Brokers()...)

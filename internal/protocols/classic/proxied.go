@@ -49,7 +49,7 @@ func (c *conn) ServeRoute(cmd *protocol.Command) {
 	}
 	if err != nil {
 		c.refuse(cmd, err)
-	} else if a := c.w.d.opts.NameServer.Serve(c.Session, cmd); a != nil {
+	} else if a := c.w.nameServerAnswer(c, cmd); a != nil {
 		a.Ext.SetBool(protocol.FieldCutOff, true)
 		c.Answer(cmd, a)
 	}

@@ -50,6 +50,7 @@ type rigOptions struct {
 	config   func(*broker.Config)
 	shard    func(*shard.Options)
 	broker   func(*broker.Options)
+	names    func(*broker.Broker) classic.NameServer
 	noLoop   bool
 	leader   bool // the broker leads a replicated shard
 	settings map[string]string
@@ -137,7 +138,12 @@ func (r *rig) serve() (stop func()) {
 	if r.opts.leader {
 		dial = func(context.Context, uint64) (net.Conn, error) { return nil, net.ErrClosed }
 	}
+	var names classic.NameServer
+	if r.opts.names != nil {
+		names = r.opts.names(r.b)
+	}
 	r.door = classic.New(classic.Options{
+		NameServer: names,
 		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost },
 		Admin: administration.Options{Started: time.Now(), Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set, Publish: r.opts.publish},
 		Proxy: proxy.Options{Dial: dial},

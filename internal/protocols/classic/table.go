@@ -87,8 +87,14 @@ func (d *Server) handlerOf(code int32) *handler {
 
 // askNameServer serves a request that the name server answers from memory.
 func askNameServer(w *worker, conn *conn, c *protocol.Command) error {
-	conn.Answer(c, w.d.opts.NameServer.Serve(conn.Session, c))
+	conn.Answer(c, w.nameServerAnswer(conn, c))
 	return nil
+}
+
+// nameServerAnswer calls the name server without the state lock, because routes are made from the layout and the catalog under that lock.
+func (w *worker) nameServerAnswer(conn *conn, c *protocol.Command) (answer *protocol.Command) {
+	w.loop.Unlocked(func() { answer = w.d.opts.NameServer.Serve(conn.Session, c) })
+	return answer
 }
 
 // administer gives a copy of a request to package administration, outside the event loop.

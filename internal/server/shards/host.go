@@ -56,6 +56,8 @@ type Host struct {
 	layout LayoutCache
 	lease  lease
 	grants grants
+
+	routedNames atomic.Pointer[[]string] // replaced under adding
 }
 
 // New creates a host, before the control shard serves.

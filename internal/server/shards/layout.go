@@ -32,7 +32,8 @@ func Layout(control *broker.Broker) placement.Layout {
 // LayoutChanged returns a channel that is closed at the next change of the layout.
 func LayoutChanged(control *broker.Broker) <-chan struct{} { return layouts.Changed(control.Records) }
 
-// LayoutCache decodes the layout only when it has changed. The zero value is ready; any goroutine may use it.
+// LayoutCache decodes the layout only when it has changed. The zero value is ready; any goroutine may use it that does not
+// have the control shard's state lock.
 type LayoutCache struct{ last atomic.Pointer[cachedLayout] }
 
 type cachedLayout struct {
@@ -45,6 +46,7 @@ func (c *LayoutCache) Get(control *broker.Broker) placement.Layout { return c.cu
 
 // current returns the cached layout. The pointer stays the same until the layout changes.
 func (c *LayoutCache) current(control *broker.Broker) *cachedLayout {
+	control.Shard().AssertUnlocked() // a changed layout is read under the state lock
 	changed, last := layouts.Changed(control.Records), c.last.Load()
 	if last == nil || last.changed != changed {
 		last = &cachedLayout{Layout(control), changed}

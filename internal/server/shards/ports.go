@@ -53,7 +53,7 @@ func (h *Host) route(names []string) {
 			h.opts.Added(name)
 		}
 	}
-	h.routed.Store(&routed)
+	h.setRouted(routed)
 }
 
 // unroute takes the shards that a layout lacks out of the routes.
@@ -67,8 +67,16 @@ func (h *Host) unroute(l placement.Layout) {
 			h.opts.Dropped(name)
 		}
 	}
-	h.routed.Store(&routed)
+	h.setRouted(routed)
 }
+
+func (h *Host) setRouted(routed map[string]bool) {
+	h.routed.Store(&routed)
+	h.routedNames.Store(new(h.Names()))
+}
+
+// RoutedNames is [Host.Names] as of the last change of the routes. It takes no lock, so the caller may have a shard's state lock.
+func (h *Host) RoutedNames() []string { return *h.routedNames.Load() }
 
 // closeUnusedPorts closes the ports that have not been needed for forwardTime, and reports whether more will follow. It is for Run.
 func (h *Host) closeUnusedPorts() (more bool) {

@@ -177,7 +177,7 @@ type Shard struct {
 	admitters []Admitter  // the last one is Options.Queues
 	looks     sync.Pool   // of *seen
 
-	state sync.RWMutex // guards the views
+	state stateLock // guards the views
 
 	mu           sync.Mutex // guards the following
 	waiting      []*Batch
@@ -359,6 +359,10 @@ func (s *Shard) RLock() { s.state.RLock() }
 
 // RUnlock ends RLock.
 func (s *Shard) RUnlock() { s.state.RUnlock() }
+
+// AssertUnlocked is for callers that need RLock only now and then. With the build tag "invariants", AssertUnlocked ends the process if the
+// calling goroutine has the lock.
+func (s *Shard) AssertUnlocked() { s.state.assertNotHeld() }
 
 // Log is the shard's log, for reading.
 func (s *Shard) Log() *commitlog.Log { return s.log }

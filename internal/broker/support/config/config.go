@@ -74,7 +74,7 @@ type Config struct {
 
 	Logs          func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
 	RetainedBytes func() int64            // of all shards on the disk; nil: there is only this one
-	Shards        func() []string         // the names of all shards of the cluster; nil: there is only this one
+	Shards        func() []string         // of the cluster; nil: there is only this one. It must not take a state lock.
 	Others        OtherShards             // nil: there are no other shards
 
 	WriteBlock *WriteBlock
