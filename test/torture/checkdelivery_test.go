@@ -144,6 +144,10 @@ func movesLead(shard string, at int) act {
 	return happens(event{kind: operation, traits: Survivable, place: place{shard: shard}}, at, at)
 }
 
+func removesShardB(from, to int) act {
+	return happens(event{kind: operation, traits: Exclusive | MovesKeys, place: place{shard: shardB}}, from, to)
+}
+
 var repeatAnomalies = []anomaly{
 	{
 		name: "repeat after a rebalance", rule: "duplicate", play: handledAgain(1), why: changedMembers, cause: rebalances(12),
@@ -181,6 +185,15 @@ var repeatAnomalies = []anomaly{
 	{
 		name: "member that a new leader moves back", rule: "duplicate", play: committedAndHandledAgain, why: announcedLoss, cause: both(loses(shardA, -70, -60), movesLead(shardA, 8)),
 		misses: misses{"no loss": movesLead(shardA, 8), "the same leader": loses(shardA, -70, -60), "an old loss": both(loses(shardA, -1010, -1000), movesLead(shardA, 8))},
+	},
+	{
+		name: "member that a new leader moves back after a removal", rule: "duplicate", play: committedAndHandledAgain, why: announcedLoss,
+		cause: both(loses(shardA, -70, -60), removesShardB(-30, 11)),
+		misses: misses{
+			"no loss":            removesShardB(-30, 11),
+			"an earlier removal": both(loses(shardA, -70, -60), removesShardB(-30, 5)),
+			"the shard drains":   both(loses(shardA, -70, -60), removesShardB(-30, 40)),
+		},
 	},
 	{
 		name: "member that a restarted server moves back", rule: "duplicate", play: committedAndHandledAgain, why: announcedLoss, cause: strikes(Kills|MimicsLoss, 8, 9),

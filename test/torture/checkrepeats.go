@@ -260,6 +260,9 @@ func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 		c.addLosses(causes, m, fetched, h.commit.end)
 		if slices.Concat(c.losses.on(m.shard()), c.faults.where(having(MimicsLoss))).overlaps(fetched-guardTime, h.commit.end) {
 			causes.add(announcedLoss, outages.during(fetched-reactionTime, h.commit.end))
+			causes.add(announcedLoss, c.removals.where(func(e *event) bool { // the last step of a removal balances the leaders of the other shards
+				return e.place.shard != m.shard() && e.end >= h.start && e.end <= h.commit.end+reactionTime
+			}))
 		}
 		return
 	}
