@@ -144,7 +144,7 @@ func (r *rig) serve() (stop func()) {
 	}
 	r.door = classic.New(classic.Options{
 		NameServer: names,
-		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost },
+		Broker:     r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost },
 		Admin: administration.Options{Started: time.Now(), Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set, Publish: r.opts.publish},
 		Proxy: proxy.Options{Dial: dial},
 	})
