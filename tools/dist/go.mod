@@ -1,7 +1,7 @@
 // The packer of releases. It is a module of its own, so that its libraries move no version of the product or of the linter.
 module github.com/metaqio/metaq/tools/dist
 
-go 1.26.4
+go 1.27.0
 
 toolchain go1.27.3
 

@@ -1,7 +1,7 @@
 // A module of its own, outside the workspace: use GOWORK=off.
 module hello
 
-go 1.26.0
+go 1.27.0
 
 toolchain go1.27.3
 

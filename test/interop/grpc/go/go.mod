@@ -1,7 +1,7 @@
 // The libraries that the product has too are at its versions, so that they are compiled once.
 module github.com/metaqio/metaq/test/interop/grpc/go
 
-go 1.26.0
+go 1.27.0
 
 toolchain go1.27.3
 
