@@ -139,7 +139,7 @@ tidy: ## go mod tidy in each module of go.work, and in test/compare
 	$(GO) list -m -f '{{.Dir}}' | xargs -I{} $(GO) -C {} mod tidy
 	GOWORK=off $(GO) -C test/compare mod tidy
 
-dist: build bin/dist bin/java $(PLATFORMS:%=bin/%/metaq) ## a release in dist/: archives, packages and images for PLATFORMS, the chart and the Java libraries (needs git, a JDK 17 and Maven)
+dist: build bin/dist bin/java $(PLATFORMS:%=bin/%/metaq) ## a release in dist/: archives, packages and images for PLATFORMS, the chart and the Java libraries (needs git, a JDK 25 and Maven)
 	rm -rf dist
 	bin/dist -version '$(VERSION)' -time $(COMMITTED) -java bin/java $(foreach p,$(PLATFORMS),$(p)=bin/$(p)/metaq)
 

@@ -47,11 +47,12 @@ jobs:
       matrix:
         stage: ${{ fromJSON(needs.plan.outputs.stages) }}
     container:
-      image: node:20-bookworm # Debian 12 with git and a C compiler
+      image: node:26-bookworm # Debian 12 with git and a C compiler
       options: --privileged --init --cgroupns=host # the tests make network namespaces and containers
     env:
       LEVEL: ${{ needs.plan.outputs.level }}
       STAGE: ${{ matrix.stage }}
+      MAVEN: 3.10.3
     steps:
       - uses: actions/checkout@v6
         with:
@@ -59,12 +60,20 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
+      - if: env.LEVEL == 'long'
+        uses: dtolnay/rust-toolchain@stable
+        with:
+          components: clippy
       - run: |
           git config --global --add safe.directory "$PWD"
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven python3-venv
-          [ "$LEVEL" != long ] || apt-get install -y -qq --no-install-recommends cargo-web
+          micromamba create --quiet --yes --prefix /opt/python --override-channels --channel conda-forge pip "python=$(cat .python-version)"
+          curl -fsSL "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz" | tar -xz -C /opt
+          printf '%s\n' /opt/python/bin "/opt/apache-maven-$MAVEN/bin" >>"$GITHUB_PATH"
       - run: .ci/run "$LEVEL" "$STAGE"
 
   vulnerabilities:
@@ -97,7 +106,7 @@ jobs:
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - run: make dist
       - env:
           GH_TOKEN: ${{ github.token }}

@@ -136,7 +136,7 @@ func jars(ctx context.Context, name, version string, artifacts ...string) (progr
 			return err
 		}
 		_, err := output(exec.CommandContext(ctx, "mvn", "-q", "-B", "-f", dir+"/pom.xml",
-			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir+"/lib"))
+			"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir+"/lib"))
 		return err
 	})
 	return program{Path: dir + "/lib/*", Version: version}, err

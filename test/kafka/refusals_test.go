@@ -64,7 +64,7 @@ func TestSecurity(t *testing.T) {
 	asAdmin(t, "access", "key", "create", user, "--secret-stdin")
 	asAdmin(t, "topic", "create", "foreign")
 
-	// After version 0 of the handshake, the only one of kafka-python, a wrong secret just ends the connection.
+	// After version 0 of the handshake, the only one of kafka-python 2.0, a wrong secret just ends the connection.
 	clients := []struct {
 		name                      string
 		kind                      kind
@@ -75,7 +75,8 @@ func TestSecurity(t *testing.T) {
 		{librdkafka.name, librdkafka, nil, "_AUTHENTICATION", "AUTHORIZATION_FAILED"},
 		{saramaKind.name, saramaKind, nil, "SASL Authentication failed", "not authorized"},
 		{saramaKind.name + "-handshake-0", saramaKind, []string{firstHandshake}, "EOF$", "not authorized"},
-		{kafkaPython.name, kafkaPython, nil, "NoBrokersAvailable", "AuthorizationFailedError"},
+		{newPython.name, newPython, nil, "SaslAuthenticationFailedError", "AuthorizationFailedError"},
+		{oldPython.name, oldPython, nil, "NoBrokersAvailable", "AuthorizationFailedError"},
 	}
 	for _, tested := range clients {
 		k := tested.kind
@@ -102,7 +103,7 @@ func TestSecurity(t *testing.T) {
 			})
 		}
 		unauthorized := func(s *scene) {
-			if k.name == kafkaPython.name { // its producer ignores any error in the metadata of its only topic, and times out
+			if k.name == oldPython.name { // its producer ignores any error in the metadata of its only topic, and times out
 				s.requireRefusal(tested.missingRight, "create", nil, "1")
 				return
 			}

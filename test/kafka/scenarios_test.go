@@ -52,16 +52,17 @@ func program(line ...string) func(*testing.T, *server) client {
 	return func(t *testing.T, s *server) client { return startDriver(t, s, line...) }
 }
 
-func python(script string) func(*testing.T, *server) client {
-	return program(installed("python/bin/python"), "-B", "python/"+script)
+func python(environment, script string) func(*testing.T, *server) client {
+	return program(installed(environment+"/bin/python"), "-B", "python/"+script)
 }
 
 var (
-	newJava     = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
-	librdkafka  = kind{name: "confluent-kafka", start: python("confluent_driver.py")}
-	saramaKind  = kind{name: "sarama", start: startSarama, lacks: []string{consumerProtocol, "transactions"}, givesUp: true}
-	kafkaPython = kind{name: "kafka-python", start: python("kafka_python_driver.py"), lacks: []string{"cooperative", "hold-cooperative", "static", nullHeader, nullRecord, consumerProtocol, "transactions"}, givesUp: true}
-	kinds       = []kind{
+	newJava    = kind{name: "java-4.4", start: program(java("kafka", "ToolDriver")...), idempotent: true}
+	librdkafka = kind{name: "confluent-kafka", start: python("python", "confluent_driver.py")}
+	saramaKind = kind{name: "sarama", start: startSarama, lacks: []string{consumerProtocol, "transactions"}, givesUp: true}
+	newPython  = kind{name: "kafka-python-3", start: python("python", "kafka_python_driver.py"), lacks: []string{nullHeader, nullRecord, consumerProtocol}, idempotent: true}
+	oldPython  = kind{name: "kafka-python-2.0", start: python("python-2.0", "kafka_python_driver.py"), lacks: []string{"cooperative", "hold-cooperative", "static", nullHeader, nullRecord, consumerProtocol, "transactions"}, givesUp: true}
+	kinds      = []kind{
 		{name: "franz-go", start: startFranz, lacks: []string{txnOffsets}, idempotent: true, findsEnd: true},
 		newJava,
 		{name: "java-2.8", start: program(java("java-2.8", "Driver")...), lacks: []string{consumerProtocol}},
@@ -70,7 +71,8 @@ var (
 		{name: "kcat", start: startKcat, lacks: []string{"create", "exact", consumerProtocol, "transactions"}},
 		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader, consumerProtocol}, assignor: "RoundRobinAssigner", findsEnd: true},
 		saramaKind,
-		kafkaPython,
+		newPython,
+		oldPython,
 	}
 )
 

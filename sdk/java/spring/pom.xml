@@ -135,7 +135,7 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>s3</artifactId>
-      <version>2.59.7</version>
+      <version>2.61.10</version>
       <scope>provided</scope>
     </dependency>
   </dependencies>

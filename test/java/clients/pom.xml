@@ -12,8 +12,8 @@
   <properties>
     <module.name>metaq.test</module.name>
     <lint>all,-options,-classfile,-path,-processing,-deprecation</lint>
-    <classic.version>5.5.0</classic.version>
-    <grpc.version>5.2.0</grpc.version>
+    <classic.version>5.5.1</classic.version>
+    <grpc.version>5.2.2</grpc.version>
     <h2.version>2.1.214</h2.version>
   </properties>
   <dependencyManagement>
@@ -81,12 +81,12 @@
     <dependency>
       <groupId>org.mariadb.jdbc</groupId>
       <artifactId>mariadb-java-client</artifactId>
-      <version>3.5.7</version>
+      <version>3.5.11</version>
     </dependency>
     <dependency>
       <groupId>org.xerial</groupId>
       <artifactId>sqlite-jdbc</artifactId>
-      <version>3.50.3.0</version>
+      <version>3.55.0.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -103,7 +103,7 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>s3</artifactId>
-      <version>2.59.7</version>
+      <version>2.61.10</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -117,7 +117,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>

@@ -12,7 +12,7 @@
   <properties>
     <module.name>metaq.test</module.name>
     <lint>all,-options,-classfile,-path,-processing,-deprecation</lint>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
   </properties>
   <dependencyManagement>
     <dependencies>
@@ -48,12 +48,12 @@
     <dependency>
       <groupId>org.mybatis</groupId>
       <artifactId>mybatis</artifactId>
-      <version>3.5.19</version>
+      <version>3.6.0</version>
     </dependency>
     <dependency>
       <groupId>org.mybatis</groupId>
       <artifactId>mybatis-spring</artifactId>
-      <version>3.0.4</version>
+      <version>3.0.6</version>
     </dependency>
     <dependency>
       <groupId>com.atomikos</groupId>

@@ -12,7 +12,7 @@
   <properties>
     <module.name>metaq.test</module.name>
     <lint>all,-options,-classfile,-path,-processing,-deprecation</lint>
-    <boot.version>4.0.10</boot.version>
+    <boot.version>4.2.1</boot.version>
   </properties>
   <dependencyManagement>
     <dependencies>

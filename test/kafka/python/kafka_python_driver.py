@@ -3,34 +3,29 @@
 import logging
 from collections.abc import Iterable
 from contextlib import closing
+from pkgutil import resolve_name
 from typing import Any
 
 from driver import Call, Record
 from kafka import ConsumerRebalanceListener, KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition  # type: ignore[import-untyped]
 from kafka.admin import NewTopic  # type: ignore[import-untyped]
-from kafka.conn import BrokerConnection  # type: ignore[import-untyped]
-from kafka.coordinator.assignors.range import RangePartitionAssignor  # type: ignore[import-untyped]
-from kafka.errors import NodeNotReadyError  # type: ignore[import-untyped]
+from kafka.structs import OffsetAndMetadata  # type: ignore[import-untyped]
 
 NAMES = {"sasl.username": "sasl_plain_username", "sasl.password": "sasl_plain_password", "ssl.ca.location": "ssl_cafile"}
-VALUES = {"range": [RangePartitionAssignor]}
-CHECK_VERSION = BrokerConnection.check_version
+# An assignor is imported when it is used, because release 2.0 lacks the second.
+ASSIGNORS = {"range": "range:RangePartitionAssignor", "cooperative-sticky": "cooperative_sticky:CooperativeStickyAssignor"}
 
 
-def check_version(connection: BrokerConnection, **options: object) -> object:
-    """Has the client try another node if one dies while it is asked for its version. Release 2.0.2 then selects on the closed socket."""
-    try:
-        return CHECK_VERSION(connection, **options)
-    except ValueError as error:
-        if connection.disconnected():
-            raise NodeNotReadyError from error
-        raise
+def option(value: str) -> object:
+    if value in ASSIGNORS:
+        return [resolve_name("kafka.coordinator.assignors." + ASSIGNORS[value])]
+    return int(value) if value.isdigit() else value
 
 
 class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # the library has no types
     def options(self) -> dict[str, Any]:
         """Returns the settings as kafka-python names them."""
-        return {NAMES.get(name, name.replace(".", "_")): int(value) if value.isdigit() else VALUES.get(value, value) for name, value in self.settings.items()}
+        return {NAMES.get(name, name.replace(".", "_")): option(value) for name, value in self.settings.items()}
 
     def create(self) -> None:
         with closing(KafkaAdminClient(**self.options())) as admin:
@@ -41,6 +36,21 @@ class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # 
             results = [producer.send(self.topic, r.value, r.key, r.headers, r.partition, r.timestamp or None) for r in map(Record.parse, self.args)]
             for result in results:
                 result.get()
+
+    def transact(self) -> None:
+        with closing(KafkaProducer(**self.options())) as producer:
+            producer.init_transactions()
+            producer.begin_transaction()
+            for arg in self.args:
+                if arg in ("commit", "abort"):
+                    producer.flush()
+                    getattr(producer, arg + "_transaction")()
+                    producer.begin_transaction()
+                elif arg.startswith("offset="):
+                    producer.send_offsets_to_transaction({TopicPartition(self.topic, 0): OffsetAndMetadata(int(arg.removeprefix("offset=")))}, self.topic)
+                else:
+                    r = Record.parse(arg)
+                    producer.send(self.topic, r.value, r.key, partition=r.partition)
 
     def time(self) -> int:
         partition = TopicPartition(self.topic, 0)
@@ -68,5 +78,4 @@ class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # 
 
 if __name__ == "__main__":
     logging.basicConfig(format="%(asctime)s %(threadName)s %(name)s: %(message)s")
-    BrokerConnection.check_version = check_version
     KafkaPythonCall.serve()

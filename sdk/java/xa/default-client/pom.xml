@@ -12,7 +12,7 @@
   <name>MetaQ XA default client</name>
   <description>The RocketMQ client for users of metaq-xa who bring none</description>
   <properties>
-    <rocketmq.version>5.5.0</rocketmq.version>
+    <rocketmq.version>5.5.1</rocketmq.version>
   </properties>
   <dependencies>
     <dependency>
