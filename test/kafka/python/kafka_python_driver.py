@@ -22,7 +22,25 @@ def option(value: str) -> object:
     return int(value) if value.isdigit() else value
 
 
+class BootstrapFailure(logging.Handler):
+    """Keeps the cause of the last failed bootstrap. Release 3 only logs the cause, and tries again until its timeout."""
+
+    cause = ""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.getMessage().startswith("Bootstrap connection"):
+            self.cause = record.getMessage()
+
+
+bootstrap_failure = BootstrapFailure()
+
+
 class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # the library has no types
+    def say(self, kind: str, text: object) -> None:
+        if kind == "error" and "Unable to bootstrap" in str(text):
+            text = f"{text}: {bootstrap_failure.cause}"
+        super().say(kind, text)
+
     def options(self) -> dict[str, Any]:
         """Returns the settings as kafka-python names them."""
         return {NAMES.get(name, name.replace(".", "_")): option(value) for name, value in self.settings.items()}
@@ -78,4 +96,5 @@ class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # 
 
 if __name__ == "__main__":
     logging.basicConfig(format="%(asctime)s %(threadName)s %(name)s: %(message)s")
+    logging.getLogger("kafka").addHandler(bootstrap_failure)
     KafkaPythonCall.serve()
