@@ -85,6 +85,9 @@ linters:
           msg: only the program prints, to the streams that its commands have
         - pattern: ^print(ln)?$
           msg: use the logger
+    modernize:
+      disable:
+        - embedlit # a literal may name its embedded type, which shows where the fields belong
     nolintlint:
       require-explanation: true
       require-specific: true
