@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
@@ -160,8 +161,16 @@ func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 	r.Queues = c.countQueues(in)
 	ctx, cancel := c.waitingForGroup(len(in.Protocols))
 	defer cancel()
+	if in.MemberID == "" && strings.HasPrefix(c.software, "kafka-python ") && !period.Sleep(ctx, kafkaPythonJoinDelay) {
+		return coordinator.Joined{}, code.NotCoordinator
+	}
 	return groups.Join(ctx, r)
 }
+
+// kafkaPythonJoinDelay lets kafka-python fetch the metadata of its topics, which it asks for 100 ms after its start. A leader without
+// metadata assigns nothing and joins again, and release 3.0 drops the second assignment if a poll ends during that join.
+// Kafka hides this fault by group.initial.rebalance.delay.ms.
+const kafkaPythonJoinDelay = time.Second
 
 // countQueues adds up the read queues of the topics that a static member subscribes to.
 func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {

@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -122,6 +123,15 @@ func TestAMemberThatGoesOnListingItsOldPartitionsReturns(t *testing.T) {
 	for _, group := range []string{"first", "second"} {
 		require.Equal(t, []code.Code{code.IllegalGeneration, code.None}, []code.Code{join(group, 3), join(group, 3)})
 	}
+}
+
+func TestKafkaPythonGetsTimeForItsMetadataBeforeItJoins(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 1, nil).dial().create("t", 1)
+	do[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kafka-python", ClientSoftwareVersion: "3.0.13"})
+	start := time.Now()
+	require.Equal(t, []int32{0}, c.rejoin(&member{group: "g"}, "t", 0))
+	require.GreaterOrEqual(t, time.Since(start), time.Second)
 }
 
 // The caveats of a Kafka group name this limit as the one that acts.

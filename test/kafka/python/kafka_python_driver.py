@@ -3,12 +3,14 @@
 import logging
 from collections.abc import Iterable
 from contextlib import closing
+from importlib.metadata import version
 from pkgutil import resolve_name
 from typing import Any
 
 from driver import Call, Record
 from kafka import ConsumerRebalanceListener, KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition  # type: ignore[import-untyped]
 from kafka.admin import NewTopic  # type: ignore[import-untyped]
+from kafka.errors import NodeNotReadyError  # type: ignore[import-untyped]
 from kafka.structs import OffsetAndMetadata  # type: ignore[import-untyped]
 
 NAMES = {"sasl.username": "sasl_plain_username", "sasl.password": "sasl_plain_password", "ssl.ca.location": "ssl_cafile"}
@@ -20,6 +22,22 @@ def option(value: str) -> object:
     if value in ASSIGNORS:
         return [resolve_name("kafka.coordinator.assignors." + ASSIGNORS[value])]
     return int(value) if value.isdigit() else value
+
+
+def mend_version_check() -> None:
+    """Has release 2.0 try another node if one dies while it is asked for its version. The client would select on the closed socket."""
+    connection_class = resolve_name("kafka.conn:BrokerConnection")
+    original = connection_class.check_version
+
+    def check_version(connection: Any, **options: object) -> object:  # noqa: ANN401 - the library has no types
+        try:
+            return original(connection, **options)
+        except ValueError as error:
+            if connection.disconnected():
+                raise NodeNotReadyError from error
+            raise
+
+    connection_class.check_version = check_version
 
 
 class BootstrapFailure(logging.Handler):
@@ -97,4 +115,6 @@ class KafkaPythonCall(Call, ConsumerRebalanceListener):  # type: ignore[misc] # 
 if __name__ == "__main__":
     logging.basicConfig(format="%(asctime)s %(threadName)s %(name)s: %(message)s")
     logging.getLogger("kafka").addHandler(bootstrap_failure)
+    if version("kafka-python").startswith("2.0."):
+        mend_version_check()
     KafkaPythonCall.serve()
