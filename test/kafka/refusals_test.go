@@ -65,6 +65,7 @@ func TestSecurity(t *testing.T) {
 	asAdmin(t, "topic", "create", "foreign")
 
 	// After version 0 of the handshake, the only one of kafka-python 2.0, a wrong secret just ends the connection.
+	// kafka-python 3 drops the refusal if it reads the end of the connection at the same time.
 	clients := []struct {
 		name                      string
 		kind                      kind
@@ -75,7 +76,7 @@ func TestSecurity(t *testing.T) {
 		{librdkafka.name, librdkafka, nil, "_AUTHENTICATION", "AUTHORIZATION_FAILED"},
 		{saramaKind.name, saramaKind, nil, "SASL Authentication failed", "not authorized"},
 		{saramaKind.name + "-handshake-0", saramaKind, []string{firstHandshake}, "EOF$", "not authorized"},
-		{newPython.name, newPython, nil, "SaslAuthenticationFailedError", "AuthorizationFailedError"},
+		{newPython.name, newPython, nil, "SaslAuthenticationFailedError|socket disconnected", "AuthorizationFailedError"},
 		{oldPython.name, oldPython, nil, "NoBrokersAvailable", "AuthorizationFailedError"},
 	}
 	for _, tested := range clients {
