@@ -61,8 +61,23 @@ func (a *actor) drain() bool {
 			}
 		}
 	}
+	if open[0].pending {
+		a.locked(func() { open = stillOpen(a.history, a.topic, open) })
+	}
 	a.abort(open...)
 	return false
+}
+
+// stillOpen drops the violations of the last audit that later events have ended. If none is left, the run fails because no audit has confirmed that.
+func stillOpen(h *history, t *topic, audited []violation) []violation {
+	current := map[string]bool{}
+	for _, v := range check(h, t).violations {
+		current[v.text] = true
+	}
+	if open := slices.DeleteFunc(audited, func(v violation) bool { return !current[v.text] }); len(open) > 0 {
+		return open
+	}
+	return []violation{{rule: "liveness", text: fmt.Sprintf("the groups of %s have caught up, but no later audit has ended in time: is the machine overloaded?", t)}}
 }
 
 // overdue reports whether a topic has had its time to drain without a fault. The end of the run cannot decide that for a topic that an episode waits for.
