@@ -216,6 +216,25 @@ func TestAFrozenLeaderIsGivenUpWithItsConnection(t *testing.T) {
 	})
 }
 
+func TestAnOperationThatOutlastsItsCallHasAnUnknownOutcome(t *testing.T) {
+	bubble(t, func(t *testing.T, p *pair) {
+		single := New(Options{Control: control})
+		defer single.Close()
+		stall := func(ctx context.Context, _ Shard, v values) (values, error) {
+			<-ctx.Done()
+			return v, ctx.Err()
+		}
+		Handle(single, echo, stall)
+		Handle(p.far, echo, stall)
+		for _, caller := range []*Router{single, p.near} {
+			_, err := echo.Call(t.Context(), caller, Target{Shard: single.Control()}, values{})
+			require.True(t, refusal.OutcomeUnknown(err), "%v", err)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, refusal.Of(err).Text, err.Error())
+		}
+	})
+}
+
 func TestAnInterruptEndsTheCallsThatWait(t *testing.T) {
 	for name, hold := range map[string]func(*pair){"for a leader": func(p *pair) { p.elect(0, 0) }, "for an answer": func(p *pair) { p.frozen.Store(true) }} {
 		t.Run(name, func(t *testing.T) {

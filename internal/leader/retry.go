@@ -69,7 +69,16 @@ func classify(ctx context.Context, shard string, err error) error {
 
 // Do calls attempt with the leader of a shard until a leader has answered. It waits out an election, and ends an attempt whose node has lost the lead.
 // An attempt whose outcome is unknown is repeated only if repeatable is set; unless a later one is answered, its error is the result.
+// An attempt may take effect after the deadline of ctx, so [context.DeadlineExceeded] is also an error of [refusal.OutcomeUnknown].
 func (r *Router) Do(ctx context.Context, shard string, repeatable bool, attempt func(context.Context, broker.Leader) error) error {
+	err := r.untilAnswered(ctx, shard, repeatable, attempt)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w%.0w", Unanswered(shard, err), err)
+	}
+	return err
+}
+
+func (r *Router) untilAnswered(ctx context.Context, shard string, repeatable bool, attempt func(context.Context, broker.Leader) error) error {
 	if !r.Clustered() {
 		return attempt(ctx, r.Leader(shard))
 	}
