@@ -161,7 +161,7 @@ func (p *txnProducer) end(ctx context.Context, commit bool) outcome {
 	// Before KIP-890 only a new epoch stops a delayed request, and resets the sequence numbers that a failed one has left out.
 	p.ready = err == nil && (!p.KeepsEpoch || commit && p.unanswered == 0)
 	if err == nil && !p.KeepsEpoch {
-		p.delay(records, ends)
+		p.delay(records, ends, commit)
 	}
 	result := refused
 	switch {
@@ -176,12 +176,17 @@ func (p *txnProducer) end(ctx context.Context, commit bool) outcome {
 }
 
 // delay keeps the requests of a transaction that has ended, and the opposite decision too. None of them may have an effect.
-func (p *txnProducer) delay(records []*txnRecord, ends []*kmsg.EndTxnRequest) {
+// No real client sends the opposite decision, so it is left out after a takeover, whose survivors may lack the real one.
+func (p *txnProducer) delay(records []*txnRecord, ends []*kmsg.EndTxnRequest, commit bool) {
+	began := p.began
 	for _, r := range records {
 		p.delayed = append(p.delayed, func() { _ = p.produce(r) })
 	}
 	for _, end := range ends {
 		p.delayed = append(p.delayed, func() {
+			if end.Commit != commit && p.forkedSince(began) {
+				return
+			}
 			_ = p.at(p.coordinator, func(c *kafkatest.Conn) error {
 				_, err := kafkatest.Do[*kmsg.EndTxnResponse](c, end)
 				return err
@@ -191,8 +196,10 @@ func (p *txnProducer) delay(records []*txnRecord, ends []*kmsg.EndTxnRequest) {
 }
 
 // forked reports whether a takeover may have lost parts of the transaction.
-func (p *txnProducer) forked() (forked bool) {
-	p.locked(func() { forked = p.disturbed(p.began, forever, having(Forks)) })
+func (p *txnProducer) forked() bool { return p.forkedSince(p.began) }
+
+func (p *txnProducer) forkedSince(began time.Duration) (forked bool) {
+	p.locked(func() { forked = p.disturbed(began, forever, having(Forks)) })
 	return forked
 }
 
