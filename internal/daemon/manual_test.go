@@ -20,6 +20,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
 		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
+		"spring-boot-starter-amqp", "spring-boot-starter-rabbitmq",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 		"cooperative-sticky", "kafka-clients", "metaq-bom", "metaq-authority", "data-sources", "max-attempts", "archive-marks", "kafka-idle-groups", "schema-registry",
 		"kafka-transactions", "kafka-transaction-offsets", "awaiting-consent", "binding-stopped", "binding-lag-age", "binding-retention", "binding-dead-letters",
