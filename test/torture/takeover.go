@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -48,7 +50,7 @@ func takeOver(a *actor) {
 	}
 	_ = a.record(a.operation("by "+d.asked), func() error { // each step reports its failure
 		d.loseRegion()
-		if !d.takeOver() || !d.stopFormerNodes() || !d.salvage() {
+		if !d.takeOver() || !d.stopFormerNodes() || !d.salvage() || !d.deleteAdoptedTemporaryQueues() {
 			return errPending
 		}
 		for _, node := range d.former() {
@@ -155,6 +157,21 @@ func (d *drill) stopFormerNodes() bool {
 		}
 	}
 	return fenced
+}
+
+// deleteAdoptedTemporaryQueues deletes the topics and groups of temporary queues that the takeover has reported as taken from other shards.
+func (d *drill) deleteAdoptedTemporaryQueues() bool {
+	api := d.administratorAPI()
+	api.Address, api.Timeout = d.asked, commandTime
+	for _, topic := range slices.DeleteFunc(slices.Clone(d.record.Adopted), func(name string) bool { return !isTemporaryQueue(name) }) {
+		for _, path := range []string{"/groups/" + url.PathEscape(topic), "/topics/" + url.PathEscape(topic)} {
+			d.log("%s deletes the adopted %s", d.name, path)
+			if !d.until("delete "+path, func() error { return ignoreStatus(api.Do(d.ctx, http.MethodDelete, path, nil, nil), http.StatusNotFound) }) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // salvage reads each folder twice. A folder with gaps waits for the second round, in which the others must have nothing left.

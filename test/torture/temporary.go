@@ -23,6 +23,12 @@ func init() {
 	register(feature{name: temporaryName, queues: true, manage: useTemporaryQueue, conclude: awaitNoTemporaryQueues})
 }
 
+// isTemporaryQueue takes the name of a topic, which has | for a queue's dot.
+func isTemporaryQueue(topic string) bool {
+	name := strings.ReplaceAll(topic, "|", ".")
+	return strings.HasPrefix(name, exclusivePrefix) || strings.HasPrefix(name, autoDeletePrefix) || strings.HasPrefix(name, expiringPrefix)
+}
+
 func expiresAfter(d time.Duration) wire.Table {
 	return must(wire.NewTable(wire.Field{Name: "x-expires", Value: wire.Int64Value(d.Milliseconds())}))
 }
