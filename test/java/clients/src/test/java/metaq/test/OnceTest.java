@@ -29,6 +29,7 @@ import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -69,6 +70,27 @@ class OnceTest extends Rig {
         assertTrue(once.run("g", "leased", effect), "a lease of the Go client is no record");
         assertFalse(once.run("g", "leased", effect));
         assertEquals(0, number(database, "SELECT COUNT(*) FROM metaq_dedup WHERE work = 'g/old'"));
+    }
+
+    @Test
+    void rivalsSeeNoUnfinishedTableInH2() throws Exception {
+        ExecutorService threads = Executors.newCachedThreadPool();
+        closing(threads::shutdown);
+        Database database = Database.of(pool(Dialect.H2));
+        CyclicBarrier start = new CyclicBarrier(4);
+        for (int round = 0; round < 200; round++) {
+            AtomicInteger effects = new AtomicInteger();
+            Callable<Boolean> rival = () -> {
+                JdbcOnce once = new JdbcOnce(database);
+                start.await();
+                return once.createTables().run("g", "k", effects::incrementAndGet);
+            };
+            for (Future<Boolean> result : threads.invokeAll(Collections.nCopies(start.getParties(), rival))) {
+                result.get();
+            }
+            assertEquals(1, effects.get());
+            database.transaction(c -> Sql.update(c, "DROP TABLE metaq_dedup"));
+        }
     }
 
     @ParameterizedTest

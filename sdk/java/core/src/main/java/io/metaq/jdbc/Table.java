@@ -16,6 +16,7 @@ import java.util.function.Function;
 /** Runs statements on a table of ours, which they name {t}. */
 final class Table {
     private static final int CONFLICT_TRIES = 20;
+    private static final Object H2_SCHEMA_LOCK = new Object();
 
     private final Database database;
     private final String name;
@@ -109,10 +110,13 @@ final class Table {
      */
     void create(Function<Dialect, List<String>> schema, String probe) {
         separately(connection -> {
-            if (!finds(connection, probe)) {
-                for (String statement : schema.apply(dialect(connection))) {
-                    createPart(connection, statement);
+            if (dialect(connection) == Dialect.H2) {
+                // H2's statements for schemas are not atomic: a second session can use a table that has no primary key yet.
+                synchronized (H2_SCHEMA_LOCK) {
+                    createIfMissing(connection, schema, probe);
                 }
+            } else {
+                createIfMissing(connection, schema, probe);
             }
             if (dialect(connection) == Dialect.MYSQL) {
                 checkEngine(connection);
@@ -135,6 +139,14 @@ final class Table {
                 return false;
             }
             throw e;
+        }
+    }
+
+    private void createIfMissing(Connection connection, Function<Dialect, List<String>> schema, String probe) throws SQLException {
+        if (!finds(connection, probe)) {
+            for (String statement : schema.apply(dialect(connection))) {
+                createPart(connection, statement);
+            }
         }
     }
 
