@@ -48,7 +48,7 @@ func whyUnreachable(s Settings, told string, own func(netip.Addr) bool) string {
 		return deaf + "no interface of this machine has that address"
 	case port == "0" && s.BrokerPort == Off:
 		return deaf + "broker-port is off"
-	case !served: // every port speaks every protocol
+	case !served && len(s.ExternalPorts) == 0: // every port speaks every protocol; with external ports, a balancer or NAT maps the numbers
 		return deaf + "none of its ports is " + port
 	}
 	return ""

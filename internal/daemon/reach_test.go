@@ -30,6 +30,10 @@ func TestAdvertisedAddressThatNobodyListensOn(t *testing.T) {
 		require.Contains(t, why, c.why, c)
 		require.Equal(t, c.why == "", why == "", c)
 	}
+	mapped := Defaults()
+	mapped.Bind, mapped.ExternalPorts = "0.0.0.0", ExternalPorts{ListenerNameserver: 19876}
+	require.Empty(t, whyUnreachable(mapped, "127.0.0.1:10921", own))
+	require.Contains(t, whyUnreachable(mapped, "0.0.0.0:10921", own), "its own machine")
 	require.True(t, isOwnAddress(netip.MustParseAddr("127.0.0.1")))
 
 	_, report, err := load(t, "broker.conf", "\nbrokerIP1=127.0.0.9")
