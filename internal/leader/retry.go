@@ -73,7 +73,7 @@ func classify(ctx context.Context, shard string, err error) error {
 func (r *Router) Do(ctx context.Context, shard string, repeatable bool, attempt func(context.Context, broker.Leader) error) error {
 	err := r.untilAnswered(ctx, shard, repeatable, attempt)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w%.0w", Unanswered(shard, err), err)
+		return fmt.Errorf("%w%.0w", Unanswered(shard, err), err) // %.0w wraps err without repeating its text
 	}
 	return err
 }
