@@ -15,6 +15,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
+	"github.com/metaqio/metaq/internal/protocols/stomp/frame"
+	"github.com/metaqio/metaq/internal/testing/amqptest"
+	"github.com/metaqio/metaq/internal/testing/stomptest"
 )
 
 const adminKeys = "METAQ_ACCESS_KEY=admin METAQ_SECRET_KEY=the-first-secret"
@@ -57,6 +62,8 @@ func TestBalancers(t *testing.T) {
 			nodes[1].env = append(nodes[1].env, strings.Fields(adminKeys)...)
 			nodes[1].metaq("message", "send", "--topic", "orders", "--body", "inside", "--count", "3")
 
+			requireQueuesBehind(t, balancer)
+
 			// The test's own address is neither allowed nor trusted, whatever it claims.
 			for _, address := range []string{balancer.address, nodes[0].host.address} {
 				request, err := http.NewRequest(http.MethodPost, "http://"+address+":8080/api/v1/topics/orders/messages", strings.NewReader(`{"body": "forged"}`))
@@ -84,6 +91,29 @@ func TestBalancers(t *testing.T) {
 	}
 }
 
+// requireQueuesBehind sends by STOMP and receives by AMQP through the balancer. A refusal names the client's address, not the balancer's.
+func requireQueuesBehind(t *testing.T, balancer host) {
+	sendAs := func(user, secret string) error {
+		raw, err := net.Dial("tcp", balancer.address+":61613")
+		require.NoError(t, err)
+		defer raw.Close()
+		sender := stomptest.NewConn(raw)
+		_, err = sender.Connect("login", user, "passcode", secret)
+		require.NoError(t, err)
+		return sender.Call(frame.Send, "hello", "destination", "/queue/tasks")
+	}
+	require.NoError(t, sendAs("admin", "the-first-secret"))
+	require.ErrorContains(t, sendAs("app", "the-second-secret"), gateway)
+
+	receiver, err := amqptest.Dial(balancer.address+":5672", amqptest.Options{User: "admin", Secret: "the-first-secret"})
+	require.NoError(t, err)
+	defer receiver.Close()
+	require.NoError(t, receiver.Send(1, &wire.BasicGet{Queue: "tasks", NoAck: true}))
+	_, m, err := amqptest.Await[*wire.BasicGetOK](receiver, 1)
+	require.NoError(t, err)
+	require.Equal(t, "hello", string(m.Body))
+}
+
 func startNodesBehind(t *testing.T, i *image, n *network, balancer host) (nodes []*container) {
 	for number, name := range []string{"node-a", "node-b", "node-c"} {
 		c := i.newContainer(t, n, name, name)
@@ -92,7 +122,7 @@ func startNodesBehind(t *testing.T, i *image, n *network, balancer host) (nodes 
 			"METAQ_REQUIRE_AUTHENTICATION=true", `METAQ_INITIAL_USER={"username":"admin","password":"the-first-secret"}`,
 			"METAQ_SEGMENT_BYTES=16MiB", "METAQ_DISK_STOP_USE=100", "METAQ_DISK_MAX_USE=99",
 			"METAQ_TRUSTED_PROXIES=" + balancer.address, "METAQ_HTTP_HOSTS=" + outsideDomain,
-			"METAQ_KAFKA_PORT=9092", "METAQ_EXTERNAL_PORTS=nameserver=19876,kafka=19092",
+			"METAQ_KAFKA_PORT=9092", "METAQ_AMQP_PORT=5672", "METAQ_STOMP_PORT=61613", "METAQ_EXTERNAL_PORTS=nameserver=19876,kafka=19092",
 			fmt.Sprintf("METAQ_ADVERTISE=broker=%s:%d,kafka=%[1]s:%[3]d", outsideDomain, 20911+2000*number, 29092+number),
 		}
 		nodes = append(nodes, c)
