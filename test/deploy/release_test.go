@@ -188,8 +188,11 @@ func (r *release) startLoad() (verify func()) {
 	r.t.Cleanup(func() { _ = c.Close() })
 	producer, err := c.Producer()
 	require.NoError(r.t, err)
+	// The first send fetches the route. A client without a route cannot fail over, so no pod may be killed before.
+	_, err = producer.Send(r.ctx, &client.Message{Topic: "orders", Body: []byte("first")})
+	require.NoError(r.t, err)
 	ctx, cancel := context.WithCancel(r.ctx)
-	var acknowledged []string
+	acknowledged := []string{"first"}
 	var failures []error
 	var load sync.WaitGroup
 	load.Go(func() {
