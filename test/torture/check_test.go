@@ -106,6 +106,21 @@ func TestACaseIsExcusedAlsoIfItsResultIsRight(t *testing.T) {
 	require.Equal(t, map[excuse]Cases{changedMembers: {All: 1}, noExcuse: {All: 1}}, s.check().Coverage["duplicate"])
 }
 
+// The numbers are those of a poisoned message in a run of one hour with takeovers and resends.
+func TestAMessageWithManyFailedHandlingsIsChecked(t *testing.T) {
+	const failures, successes = 36_000, 500
+	s := newScript(groupKind{}, "")
+	m := s.stored()
+	s.fail(m, failures)
+	s.consume(slices.Repeat([]*message{m}, successes)...)
+	for i := range 10 {
+		forks(shardA, 10_000*i, 10_000*i+2000)(s)
+	}
+	c := s.check()
+	require.Empty(t, c.violations)
+	require.Equal(t, successes-1, c.Coverage["duplicate"][salvagedCopy].Anomalous+c.Coverage["duplicate"][announcedLoss].Anomalous)
+}
+
 func TestASeriesFallsShortIfARuleIsExcusedTooOftenOrNeverApplies(t *testing.T) {
 	c := Coverage{}
 	for rule, limit := range maxExcused {

@@ -57,6 +57,16 @@ func (r *repeatCauses) find(before time.Duration) (int, excuse) {
 	return -1, noExcuse
 }
 
+// covers reports whether n unused causes have begun before a time. The next n uses from then on spend no cause that is added later.
+func (r *repeatCauses) covers(n int, before time.Duration) bool {
+	for _, cause := range r.unused {
+		if n > 0 && cause.from <= before {
+			n--
+		}
+	}
+	return n == 0
+}
+
 // commonCauses returns those that hold for each kind of group: further copies, and replays since a time.
 func (c *groupChecker) commonCauses(m *message, since time.Duration) *repeatCauses {
 	most, why := c.maxCopies(m)
@@ -210,18 +220,23 @@ func (c *groupChecker) checkRepeats(m *message) {
 	if c.group.broadcast && c.topic.name == importedTopic {
 		causes.add(replay, c.queueChanges.during(handlings[0].start, forever).where(func(e *event) bool { return e.feature == importName && e.note == "" }))
 	}
+	// A poisoned message that is resent for an hour has tens of thousands of failed handlings, whose causes would not fit into memory.
+	uses, covered := len(m.find(handled, c.group, succeeded)), false
 	for i, h := range handlings {
-		c.addUncommitted(causes, h)
+		if covered = covered || causes.covers(uses, h.start); !covered {
+			c.addUncommitted(causes, h)
+		}
 		if h.outcome != succeeded {
 			if !c.group.ordered {
 				causes.known = nil // the retry is a further copy, which the same events may repeat
 			}
 			continue
 		}
+		uses--
 		again := forever
 		if i+1 < len(handlings) {
 			again = handlings[i+1].start
-			if next := handlings[i+1]; next.actor != h.actor && next.commit == nil { // that member may not know yet that it has lost the queue
+			if next := handlings[i+1]; !covered && next.actor != h.actor && next.commit == nil { // that member may not know yet that it has lost the queue
 				c.addUncommitted(causes, next)
 			}
 		}
