@@ -159,6 +159,9 @@ func (r *release) checkStop(p *pod) {
 	}
 	name := p.Metadata.Name
 	status, known := r.status(name)
+	if r.ctx.Err() != nil {
+		return // the test has ended during a rollout, and all pods are killed
+	}
 	expect(r.t, known, "no other node answers when %s stops", name)
 	if !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return strings.HasPrefix(n.Address, name+".") }) {
 		return // it was removed
