@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/server"
 )
 
@@ -154,9 +156,18 @@ func (n *Node) reserveFor(protocol string) (address string) {
 			n.dedicated = map[string]reservedPort{}
 		}
 		addr, port := reserve(n.t)
+		for isShardPort(n.addr, addr) { // listen would give that socket to the shard too, and both would accept from it
+			_ = port.Close() // nothing was written
+			addr, port = reserve(n.t)
+		}
 		n.dedicated[protocol] = reservedPort{addr, port}
 	}
 	return n.dedicated[protocol].addr
+}
+
+// isShardPort reports whether a shard of the node at an address may choose the port of another address.
+func isShardPort(node, other string) bool {
+	return netip.MustParseAddrPort(node).Port()%placement.PortStep == netip.MustParseAddrPort(other).Port()%placement.PortStep
 }
 
 // listen hands out the reserved ports.
