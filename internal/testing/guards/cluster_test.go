@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -66,8 +67,10 @@ func startCluster(t *testing.T) *cluster {
 	trusting, issue := testenv.ServerCertificate(t, certificate, time.Hour), testenv.ClientAuthority(t, authority)
 	w := &cluster{t: t, nodes: testcluster.Cluster{testcluster.NewNode(t), testcluster.NewNode(t), testcluster.NewNode(t)}}
 	w.certified = func(user string) *tls.Config { return issue(trusting, user, time.Hour) }
+	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})) // only the log says why a node has closed a connection
 	for i, n := range w.nodes {
-		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, STOMP: true, Settings: map[string]string{
+		withLog := func(o *server.Options) { o.Log = log.With("node", i) }
+		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, STOMP: true, Configure: withLog, Settings: map[string]string{
 			"data": filepath.Join(dir, strconv.Itoa(i)), "shards": "2", "durability": "async", "segment-bytes": "64MiB", "ring-bytes": "16MiB",
 			"require-authentication": "true", "initial-user": fmt.Sprintf(`{"username":%q,"password":%q}`, root.user, secret),
 			"tls-cert-file": certificate, "tls-key-file": certificate, "tls-client-ca-file": authority,
