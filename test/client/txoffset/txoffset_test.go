@@ -90,9 +90,11 @@ func TestEachMessageHasItsEffectOnce(t *testing.T) {
 		for i := range n {
 			srv.Send(metaqtest.Message{Topic: "payments", Queue: i % 4})
 		}
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-		defer stop()
+		ctx, stop := context.WithCancel(t.Context())
 		var readers sync.WaitGroup
+		defer readers.Wait()
+		defer stop()
+		attempted := make(chan struct{}, 1)
 		for r := range 3 {
 			readers.Go(func() {
 				rng := rand.New(rand.NewPCG(uint64(r), 1))
@@ -107,18 +109,27 @@ func TestEachMessageHasItsEffectOnce(t *testing.T) {
 							return errors.New("no luck")
 						})
 						cancel()
+						select {
+						case attempted <- struct{}{}:
+						default:
+						}
 					}
 					leave()
 				}
 			})
 		}
-		tick := time.NewTicker(20 * time.Millisecond)
-		defer tick.Stop()
-		for l.rows() < n {
+		// The limit is on a stall, because the total time depends on the machine's speed.
+		stalled := time.NewTimer(time.Minute)
+		defer stalled.Stop()
+		for rows := 0; rows < n; {
 			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				require.FailNow(t, "not in time", "%d rows", l.rows())
+			case <-attempted:
+			case <-stalled.C:
+				require.FailNow(t, "no new row for a minute", "%d rows", rows)
+			}
+			if current := l.rows(); current > rows {
+				rows = current
+				stalled.Reset(time.Minute)
 			}
 		}
 		stop()
