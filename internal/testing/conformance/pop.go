@@ -396,21 +396,26 @@ func (s suite) TestC131ManyClientsFewQueues(t *testing.T) {
 		first.mustSend("T", q, batch(members...), "", asBatch)
 	}
 	eventually(t, func() bool { return r.b.Stats.Sends.Load() == n }, "all are counted")
-	got := make(chan []string, 8)
-	for range 8 {
+	// Each batch is reported, so that wait limits a stall and not the total time. An empty batch is a client's last.
+	const consumers = 8
+	got := make(chan []string, n+consumers)
+	for range consumers {
 		c := r.client()
 		c.calls.Go(func() {
-			var all []string
 			for ps := c.pop("G", "T"); len(ps) > 0; ps = c.pop("G", "T") {
 				c.ack(ps...)
-				all = append(all, bodiesOf(ps)...)
+				got <- bodiesOf(ps)
 			}
-			got <- all
+			got <- nil
 		})
 	}
 	seen := map[string]int{}
-	for range 8 {
-		for _, b := range wait(t, got) {
+	for running := consumers; running > 0; {
+		bodies := wait(t, got)
+		if len(bodies) == 0 {
+			running--
+		}
+		for _, b := range bodies {
 			seen[b]++
 		}
 	}
