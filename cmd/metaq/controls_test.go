@@ -63,7 +63,7 @@ var controls = []control{
 	{"retry limit by button", nil, retryCaveats, limitRetries(func(c *cell) string { return c.press("groups/NAME/edit", "retries=0") })},
 	{"resend by command", []string{"dead-letter resend"}, resendCaveats, resending(
 		func(c *cell) string { return c.showing("dead-letter resend --group NAME --from earliest --yes")() })},
-	{"resend by button", nil, resendCaveats, resending(func(c *cell) string { return c.press("dead-letters/NAME/resend", "") })},
+	{"resend by button", nil, resendCaveats, resending(pressResend)},
 
 	{"reset by command", []string{"offset reset"}, resetCaveats, resetting(
 		func(c *cell) string { return c.showing("offset reset --group NAME --topic NAME --to earliest --yes")() })},
@@ -226,6 +226,19 @@ func resending(resend func(*cell) string) func(*cell) {
 			c.awaitHandled(before+1, "bad")
 		}
 	}
+}
+
+// pressResend also returns the page after the job's end, because the confirmation waits only briefly for the job.
+func pressResend(c *cell) string {
+	said := c.press("dead-letters/NAME/resend", "")
+	var page string
+	c.until(func() error {
+		if page = c.page("dead-letters/NAME"); strings.Contains(page, "Stop sending") {
+			return errors.New("the job is running")
+		}
+		return nil
+	})
+	return said + page
 }
 
 func resetting(reset func(*cell) string) func(*cell) {
