@@ -49,6 +49,7 @@ func (l *live) imports(text, flags string) (lines []string) {
 
 func TestDefinitionsMoveIntoAnEmptyCluster(t *testing.T) {
 	c := metaqtest.StartCluster(t, metaqtest.Setting("shards", "3"))
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3)
 	l := &live{t: t, server: c.Nodes()[0].Addr()}
 	if c.Leader("") == c.Nodes()[0] {
 		l.server = c.Nodes()[1].Addr()

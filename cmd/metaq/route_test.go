@@ -294,6 +294,7 @@ func TestAFullDestinationDelaysOnlyItsOwnCopies(t *testing.T) {
 func TestCopiesAreMadeOnceThroughChangesOfLeaderAndShape(t *testing.T) {
 	t.Parallel()
 	c := metaqtest.StartCluster(t, metaqtest.Setting("shards", "3"))
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3)
 	c.CreateTopic("orders", 2)
 	c.CreateTopic("audit", 1)
 	r := &routeRig{live: &live{t: t, server: c.Addr()}, stored: c.Messages}

@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/metaqtest"
@@ -40,6 +41,7 @@ func sendLines(t *testing.T, input, flags string) (sent []admin.Sent) {
 
 func TestSendOnACluster(t *testing.T) {
 	c := metaqtest.StartCluster(t)
+	testcluster.WaitPreferredLeaders(t, c.Addr(), len(c.Shards()))
 	c.CreateTopic("orders", 2)
 	server := " --server " + c.Addr()
 
