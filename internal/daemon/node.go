@@ -20,13 +20,13 @@ import (
 
 // FormatVersion is the newest version of the data folder that this program knows. A folder begins with format 1, until something is written to it that
 // needs more: see DataDir.Raise. docs/formats/README.md says what each version adds.
-const FormatVersion = 19
+const FormatVersion = 20
 
 // formatsSince names the first version that reads each format: a program that refuses the folder shows this name. The builds before 1.0.0 refuse every
 // name but their own, so formats 1 to 18 keep that name, and a node can return to such a build during an upgrade.
 var formatsSince = [FormatVersion + 1]string{
 	1: "0.1.0", 2: "0.1.0", 3: "0.1.0", 4: "0.1.0", 5: "0.1.0", 6: "0.1.0", 7: "0.1.0", 8: "0.1.0", 9: "0.1.0", 10: "0.1.0", 11: "0.1.0", 12: "0.1.0",
-	13: "0.1.0", 14: "0.1.0", 15: "0.1.0", 16: "0.1.0", 17: "0.1.0", 18: "0.1.0", 19: "1.0.0",
+	13: "0.1.0", 14: "0.1.0", 15: "0.1.0", 16: "0.1.0", 17: "0.1.0", 18: "0.1.0", 19: "1.0.0", 20: "1.1.0",
 }
 
 // A Node is the content of the data folder's node file.
