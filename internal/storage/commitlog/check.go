@@ -130,11 +130,10 @@ func (c *inspection) bad(s *segment, from, to int64, why string) error {
 		if wholeFrames(d.Bytes, d.From) { // now it is as it should be
 			return nil
 		}
-		if b := c.original(&d); b != nil {
+		if b, source := c.original(&d); b != nil {
 			err := c.log.restore(d.From, b)
 			if err == nil {
-				c.log.opts.Log.Warn("the disk had damaged a part of the log; it was put back as it was, and nothing is lost", "file", d.File,
-					"position", int64(d.From), "bytes", to-from, "reason", why)
+				c.log.recordRepair(d.Span, source)
 				return nil
 			}
 			c.log.opts.Log.Error("a damaged part of the log could not be put back", "file", d.File, "position", int64(d.From), "error", err)
@@ -169,15 +168,15 @@ func (c *inspection) markLost(f *Frame) {
 }
 
 // original returns what was written to a damaged part, or nil when that is not known.
-func (c *inspection) original(d *Damage) []byte {
+func (c *inspection) original(d *Damage) (_ []byte, source string) {
 	if b, ok := c.log.ring.copyOut(nil, d.From, len(d.Bytes)); ok && wholeFrames(b, d.From) {
-		return b
+		return b, FromMemory
 	}
 	b := slices.Clone(d.Bytes)
 	if _, ok := mend(b, d.From, c.Sound); ok {
-		return b
+		return b, FromChecksum
 	}
-	return nil
+	return nil, ""
 }
 
 // wholeFrames reports whether frames fill b, which lies at a position.

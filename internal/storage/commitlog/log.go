@@ -40,6 +40,7 @@ type Log struct {
 	lastMade   atomic.Pointer[segment]  // for DiskBytes: the segment made ahead is not in the table
 	unfinished atomic.Pointer[recovery] // for which the disk has taken no writes yet; see resume
 	damaged    atomic.Pointer[[]Span]   // in order, apart; see MarkDamaged
+	repairs    repairHistory
 
 	// syncMu is held by Sync while the disk works (that is what it is for: one sync at a time, and none beside a cut). Lock order: syncMu, tableMu.
 	syncMu  sync.Mutex
