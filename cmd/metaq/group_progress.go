@@ -117,13 +117,13 @@ func warnOfLagCause(cmd *cobra.Command, g *manage.Group) {
 	}
 }
 
-// readDetails fills in the age of the lag, the messages in flight and the lost ones, with one request for each topic that has a lag.
+// readDetails fills in the age of the lag, the messages in flight and the lost ones, with one request for each topic.
 // For a Kafka group it also fills in partitions and members.
 func readDetails(ctx context.Context, api *cli.UseCases, group string, kafka bool, queues []queueProgress) error {
 	byTopic := map[string][]manage.Progress{}
 	for i := range queues {
 		q := &queues[i]
-		if _, asked := byTopic[q.Topic]; !asked && (q.Lag > 0 || kafka) {
+		if _, asked := byTopic[q.Topic]; !asked {
 			list, err := apiclient.All[manage.Progress](ctx, api, cli.Path("groups", group, "offsets", q.Topic)+"?limit=1000", 0)
 			if err != nil {
 				return err
@@ -134,7 +134,7 @@ func readDetails(ctx context.Context, api *cli.UseCases, group string, kafka boo
 		list := byTopic[q.Topic]
 		if k := slices.IndexFunc(list, func(p manage.Progress) bool { return p.Shard == q.Broker && p.Queue == q.ID }); k >= 0 {
 			*q.LagMillis, q.InFlight = list[k].LagMillis, list[k].InFlight // RocketMQ's answer leaves out ordered pops
-			q.Lost = max(q.Lost, list[k].Lost)                             // and gaps in the archive
+			q.Lost = max(q.Lost, list[k].Lost)                             // and the losses that the group has passed
 			if kafka {
 				q.Partition, q.Member = list[k].Partition, list[k].Client
 			}

@@ -39,6 +39,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/missed"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
@@ -134,6 +135,7 @@ type Broker struct {
 	Stats    *metrics.Stats
 	Sampler  *collector.Sampler
 	Records  *records.Store
+	Missed   *missed.Ledger
 	Audit    *audit.Trail
 	Importer *importing.Service
 	Salvager *salvaging.Service
@@ -253,6 +255,7 @@ func (b *Broker) assemble(o *Options) {
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
 	b.Records = records.New(st)
+	b.Missed = missed.New(st, b.Records)
 	b.Audit = audit.New(st, b.Records, o.ClusterFormat)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
@@ -288,12 +291,12 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = collector.New(collector.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
+		Missed: b.Missed, Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Letters: b.letters, Windows: b.windows, Audit: b.Audit,
-		Branches: b.Branches, Records: b.Records, Archive: b.Archive,
+		Branches: b.Branches, Records: b.Records, Archive: b.Archive, Missed: b.Missed,
 	}
 }
 

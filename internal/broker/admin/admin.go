@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/missed"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
@@ -35,6 +36,7 @@ type Features struct {
 	Transactions *transactions.Service
 	Branches     *branches.Service
 	Retention    *retention.Service
+	Missed       *missed.Ledger
 	Archive      *archiving.Service
 	Retries      *retries.Service
 	Records      *records.Store

@@ -89,7 +89,7 @@ type Backlog struct {
 	Resume          message.QueueOffset // Offset, or the first message before it that waits in a message group
 	Delivered       message.QueueOffset // of a broadcast member: the next offset that it pulls; otherwise 0
 	Messages, Given int64               // unconsumed messages, and how many of them were delivered
-	Lost            int64               // messages from Offset on that retention has deleted
+	Lost            int64               // messages that the group has missed, ever
 	Client          string              // the client that pulls the queue
 	HeldBy          string              `cbor:",omitempty"` // the transactional ID whose open transaction the group has reached
 }
@@ -120,7 +120,8 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 		next := min(q.Isolation().SkipAborted(max(b.Offset, b.Min)), b.Max)
 		first, out := a.f.Popping.Oldest(group, topic, q.ID())
 		b.Oldest, b.Given = min(next, first), int64(out)
-		b.Messages, b.Lost = st.Behind(q, b.Offset)
+		b.Messages, _ = st.Behind(q, b.Offset)
+		b.Lost = a.f.Missed.Of(group, q, b.Offset)
 		if first < next { // a pop has moved the offset past them, unless it was one in order
 			b.Messages += int64(out)
 		}

@@ -179,6 +179,7 @@ var layers = []layerRule{
 	{path: "internal/broker/flow/ratelimiter", layer: 5, sublayer: 4},
 	{path: "internal/testing/storetest", layer: 5, sublayer: 4, onlyBy: "nobody"}, // tests only
 	{path: "internal/broker/observe/audit", layer: 5, sublayer: 5},
+	{path: "internal/broker/state/missed", layer: 5, sublayer: 5},
 	{path: "internal/broker/state/partitions", layer: 5, sublayer: 5},
 	{path: "internal/broker/transfer/backups", layer: 5, sublayer: 5},
 	{path: "internal/broker/flow/breaker", layer: 5, sublayer: 5},

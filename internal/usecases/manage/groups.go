@@ -20,7 +20,7 @@ type GroupSummary struct {
 	Members     int    `json:"members" doc:"That are connected."`
 	Lag         int64  `json:"lag" doc:"Messages that it has not consumed, with those in flight."`
 	LagMillis   int64  `json:"lag_ms" doc:"The age of the oldest of them."`
-	Lost        int64  `json:"lost,omitempty" doc:"Messages that retention has deleted before it consumed them. They are no part of the lag."`
+	Lost        int64  `json:"lost,omitempty" doc:"Messages that were deleted or lost before it had them, ever. They are no part of the lag."`
 	DeadLetters int64  `json:"dead_letters"`
 	System      bool   `json:"system,omitempty"`
 }
@@ -43,7 +43,7 @@ type Progress struct {
 	Max           int64  `json:"max"`
 	Lag           int64  `json:"lag"`
 	LagMillis     int64  `json:"lag_ms"`
-	Lost          int64  `json:"lost,omitempty" doc:"Messages from the committed offset on that retention has deleted. They are no part of the lag."`
+	Lost          int64  `json:"lost,omitempty" doc:"Messages that were deleted or lost before the group had them, ever. They are no part of the lag."`
 	InFlight      int64  `json:"in_flight" doc:"Messages that members have. Unknown, and so 0, for Kafka's consumers."`
 	Client        string `json:"client,omitempty" doc:"The member that pulls the queue, or to which the partition is assigned."`
 	HeldBy        string `json:"held_by,omitempty" doc:"The transactional ID of the open Kafka transaction that the group has reached."`

@@ -235,10 +235,8 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 				continue
 			}
 		}
-		stored, lost := c.Store.Behind(q, at)
-		if at != offset.None {
-			s.Lost, s.Done = s.Lost+lost, s.Done+int64(at)
-		}
+		stored, _ := c.Store.Behind(q, at)
+		s.Lost, s.Done = s.Lost+c.Missed.Of(group, q, at), s.Done+int64(max(at, 0))
 		at = q.Isolation().SkipAborted(max(at, q.Min()))
 		if stored == 0 {
 			continue

@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/missed"
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/clock"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -40,6 +41,7 @@ type Sources struct {
 	Pops      *pop.View
 	Lite      LiteSubscriptions
 	Letters   *letters.Ledger
+	Missed    *missed.Ledger
 	Breakers  *breaker.Service
 	Throttle  *ratelimiter.Service
 	Node      *ratelimiter.Node

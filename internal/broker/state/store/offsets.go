@@ -98,6 +98,17 @@ func (s *Store) AwaitsOwnGroup(topic string) bool {
 // Pair is a group and a topic in which it has offsets.
 type Pair struct{ Group, Topic string }
 
+// PairID tells a group and a topic from earlier ones of their names. REQUIRES: the state lock, shared.
+func (s *Store) PairID(group, topic string) (id uint64) {
+	if g := s.Groups.Get([]byte(group)); g != nil {
+		id = g.ID
+	}
+	if t := s.Topics.Get([]byte(topic)); t != nil {
+		id += t.ID
+	}
+	return id
+}
+
 // Pairs lists groups with the topics in which they have offsets: one topic, or all if it is "".
 func (s *Store) Pairs(topic string) (list []Pair) {
 	s.Shard.RLock()
