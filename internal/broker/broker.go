@@ -286,6 +286,7 @@ func (b *Broker) assemble(o *Options) {
 	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})
 	b.retention = retention.New(st, reg, b.Clients, m)
 	b.retention.Size = func(topic string) int64 { return b.Sampler.Usage(topic)[0].Bytes }
+	b.retention.ChosenPartitions = b.chosenPartitions
 	b.retention.FirstPopped, b.retention.FirstNewLetters = b.pops.FirstPopped, b.letters.FirstNew
 	b.Archive = archiving.New(st, b.Records, reg, b.retention, disk.FileID(cmp.Or(o.Shard.FS, disk.Default), o.Shard.Dir))
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
@@ -16,6 +17,14 @@ import (
 
 // CatalogTopic is like Topic, but on the control shard it also finds a topic that only other shards have.
 func (b *Broker) CatalogTopic(name string) (entry.Topic, bool) { return b.store.CatalogTopic(name) }
+
+// chosenPartitions returns the number of partitions that a client has chosen for a topic, or 0. Only the control shard knows it.
+func (b *Broker) chosenPartitions(t *entry.Topic) int32 {
+	if table := partitions.Of(b.Records, t); table.Exact {
+		return table.Len()
+	}
+	return 0
+}
 
 // CatalogChanged returns a channel that is closed at the next change of a topic, group, pop mode, record or override.
 func (b *Broker) CatalogChanged() <-chan struct{} { return b.store.Journal.Changed() }

@@ -31,8 +31,9 @@ type CatalogSync struct {
 	next     int64         // the first change in control's journal that this copy did not cover
 }
 
-// NewCatalogSync makes the CatalogSync of a broker. fence calls [Broker.Fence] of the control shard's leader.
+// NewCatalogSync makes the CatalogSync of a broker that does not lead yet. fence calls [Broker.Fence] of the control shard's leader.
 func NewCatalogSync(control, b *Broker, fence func(context.Context) (message.Position, error)) *CatalogSync {
+	b.retention.ChosenPartitions = control.chosenPartitions
 	return &CatalogSync{control: control, b: b, fence: fence, busy: make(chan struct{}, 1)}
 }
 

@@ -12,6 +12,7 @@ func TopicAttributes() []AttributeHelp {
 	return withValues(topicAttributes, []AttributeHelp{
 		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h, 2d or forever. Without it, the setting retention-time applies."},
 		{Name: "retention.bytes", Help: "Size on each shard above which the oldest messages are deleted, such as 1GiB."},
+		{Name: "retention.queue.bytes", Help: "Size of each queue above which its oldest messages are deleted, such as 1GiB. Kafka's clients set it as retention.bytes."},
 		{Name: "retention.unconsumed", Default: "delete", Help: "With keep, retention deletes no message that a group of the topic has not finished."},
 		{Name: "message.type", Help: "The only type of messages that gRPC clients may send. Without a type, the topic takes all."},
 		{Name: "dedup", Default: "off", Help: "Stores a repeated message once: unique-key compares message IDs, and key:PROPERTY a property."},

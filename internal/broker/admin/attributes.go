@@ -48,6 +48,7 @@ var topicAttributes = map[string]attribute{
 	dedup.AttributeCount:              {text: true},
 	retention.AttributeRetentionTime:  {text: true, stored: storedDuration},
 	retention.AttributeRetentionBytes: {text: true, stored: storedSize},
+	retention.AttributeQueueBytes:     {text: true, stored: storedSize},
 	retention.AttributeUnconsumed:     {values: []string{retention.DeleteUnconsumed, retention.KeepUnconsumed}},
 	retention.AttributeCompactionLag:  {text: true, stored: storedDuration},
 	retention.AttributeMaxLag:         {text: true, stored: storedDuration},

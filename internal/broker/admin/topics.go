@@ -171,6 +171,11 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 
 // requireRetentionFormat raises the data format if the topic needs that on any shard. old is nil for a new topic.
 func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topic) error {
+	for _, config := range row.Configs(a.allShards()) {
+		if config.Attributes[entry.AttributeQueueBytes] != "" {
+			return a.f.Store.RequireFormat(ctx, entry.FormatQueueBytes)
+		}
+	}
 	for shard, config := range row.Configs(a.allShards()) {
 		var before *entry.Topic
 		if old != nil {

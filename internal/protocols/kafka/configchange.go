@@ -25,6 +25,7 @@ type configChange struct {
 	partitions int32
 	edits      []configEdit
 	creating   bool
+	growing    bool              // the topic has got more partitions, and its limit for all queues is to grow with them
 	current    map[string]string // the attributes of a topic that exists
 
 	before, after *topicConfig
@@ -40,6 +41,9 @@ func (c *call) attributesOf(ch *configChange) (map[string]string, error) {
 	}
 	if err := c.checkPromises(ch); err != nil {
 		return nil, err
+	}
+	if !ch.before.total || ch.named[kafkaconfig.RetentionBytes] && !ch.growing {
+		ch.after.total = c.server.catalog.CheckFormat(entry.FormatQueueBytes) != nil
 	}
 	older := c.server.catalog.CheckFormat(entry.FormatRetention)
 	if older != nil {
@@ -188,8 +192,11 @@ func (ch *configChange) ownAttributes() map[string]string {
 	if ch.named[kafkaconfig.CleanupPolicy] {
 		attributes[entry.AttributeCleanup] = ch.after.cleanupAttribute()
 	}
-	for name, m := range mappings {
-		stored := ch.after.attribute(name)
+	if ch.before.total && !ch.after.total {
+		attributes[totalSize.attribute] = ""
+	}
+	for name := range mappings {
+		m, stored := ch.after.mapping(name), ch.after.attribute(name)
 		if ch.named[name] || stored != ch.before.attribute(name) || stored != "" && ch.current[m.attribute] == "" {
 			attributes[m.attribute] = stored
 		}

@@ -112,7 +112,7 @@ func TestSettingsBecomeAttributes(t *testing.T) {
 		{"cleanup.policy=compact retention.ms=5000", "cleanup.policy=COMPACTION kafka.cleanup.policy=compact kafka.retention.ms=5000"},
 		{"cleanup.policy=delete,compact", "cleanup.policy=COMPACTION kafka.cleanup.policy=delete;compact retention.time=72h0m0s"},
 		{"cleanup.policy= retention.bytes=7", "kafka.cleanup.policy=none kafka.retention.bytes=7 retention.time=forever"},
-		{"retention.bytes=500 segment.ms=7", "kafka.segment.ms=7 retention.bytes=1000"},
+		{"retention.bytes=500 segment.ms=7", "kafka.segment.ms=7 retention.queue.bytes=500"},
 	} {
 		var got []string
 		name := fmt.Sprint("t", i)
@@ -127,8 +127,8 @@ func TestSettingsBecomeAttributes(t *testing.T) {
 		require.Equal(t, c.ownSettings(name), c.ownSettings(name+"-copy"))
 	}
 	require.Zero(t, c.grow("t5", 4))
-	require.Equal(t, []string{"500", "2000"}, []string{c.ownSettings("t5")["retention.bytes"], r.topicAttributes("t5")["retention.bytes"]})
-	require.LessOrEqual(t, len(admin.TopicAttributes())+len(kafkaconfig.Settings), 64, "the API takes no more attributes at once")
+	require.Equal(t, []string{"500", "500"}, []string{c.ownSettings("t5")["retention.bytes"], r.topicAttributes("t5")["retention.queue.bytes"]})
+	require.LessOrEqual(t, len(admin.TopicAttributes())+len(kafkaconfig.Settings), 128, "the API takes no more attributes at once")
 }
 
 func TestAChangeByTheAPIShows(t *testing.T) {

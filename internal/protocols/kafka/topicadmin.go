@@ -88,15 +88,16 @@ func (c *call) checkNewReplicas(assignment []kmsg.CreatePartitionsRequestTopicAs
 	return c.checkReplicas(lists)
 }
 
-// scaleRetention keeps retention.bytes, which is for each partition, when a topic has got more partitions. t is the topic as it was.
+// scaleRetention keeps the retention.bytes of a topic that stores it as totalSize, and has got more partitions. t is the topic as it was.
 func (c *call) scaleRetention(t *topic, partitions int32) {
 	attributes := t.Any().Attributes
-	value, set := readConfig(c.server.catalog.Config(), attributes, t.table.Len()).values[kafkaconfig.RetentionBytes]
-	if !set {
+	config := readConfig(c.server.catalog.Config(), attributes, t.table.Len())
+	value, set := config.values[kafkaconfig.RetentionBytes]
+	if !set || !config.total {
 		return
 	}
 	edit := configEdit{kafkaconfig.RetentionBytes, kmsg.IncrementalAlterConfigOpSet, value}
-	ch := &configChange{topic: t.Name, partitions: partitions, current: attributes, edits: []configEdit{edit}}
+	ch := &configChange{topic: t.Name, partitions: partitions, growing: true, current: attributes, edits: []configEdit{edit}}
 	if err := c.changeConfig(ch, false); err != nil {
 		c.server.log.Warn("the partitions of a topic share the retention.bytes that it had before it grew", "topic", t.Name, "error", err)
 	}

@@ -29,13 +29,17 @@ type mapping struct {
 // mappings has the settings that have an attribute of MetaQ's own, besides cleanup.policy, on which some of them depend.
 var mappings = map[string]mapping{
 	kafkaconfig.RetentionMillis: {retention.AttributeRetentionTime, storeRetentionTime, loadRetentionTime},
-	kafkaconfig.RetentionBytes:  {retention.AttributeRetentionBytes, storeRetentionBytes, loadRetentionBytes},
+	kafkaconfig.RetentionBytes:  {retention.AttributeQueueBytes, storeQueueBytes, unchanged},
 	kafkaconfig.MinLag:          {retention.AttributeCompactionLag, storeDuration, loadDuration},
 	kafkaconfig.MaxLag:          {retention.AttributeMaxLag, storeMaxLag, loadDuration},
 	kafkaconfig.DeleteRetention: {retention.AttributeTombstoneTime, storeDuration, loadDuration},
 	kafkaconfig.MaxMessageBytes: {limitconfig.Size, storeSize, unchanged},
 	kafkaconfig.TimestampType:   {entry.AttributeTimestampType, storeTimestampType, unchanged},
 }
+
+// totalSize is retention.bytes for a topic that has only a limit for all its queues together. That is MetaQ's own limit, or the form in
+// which the setting is stored before entry.FormatQueueBytes.
+var totalSize = mapping{retention.AttributeRetentionBytes, storeTotalBytes, loadTotalBytes}
 
 // topicConfig is a topic as Kafka's clients see it.
 type topicConfig struct {
@@ -45,6 +49,15 @@ type topicConfig struct {
 
 	// keepsAll says that the topic is only compacted, and lacks the attribute kafka.cleanup.policy. Its retention.ms may not be stored.
 	keepsAll bool
+	total    bool // retention.bytes is stored as totalSize
+}
+
+// mapping returns how the topic stores one of the mappings.
+func (t *topicConfig) mapping(name string) mapping {
+	if name == kafkaconfig.RetentionBytes && t.total {
+		return totalSize
+	}
+	return mappings[name]
 }
 
 // readConfig finds the settings of a topic in its attributes.
@@ -58,7 +71,9 @@ func readConfig(server *broker.Config, attributes map[string]string, partitions 
 		}
 	}
 	t.readPolicy(attributes)
-	for name, m := range mappings {
+	t.total = attributes[retention.AttributeQueueBytes] == "" && attributes[retention.AttributeRetentionBytes] != ""
+	for name := range mappings {
+		m := t.mapping(name)
 		if stored := attributes[m.attribute]; t.attribute(name) != stored {
 			delete(t.values, name)
 			if t.attribute(name) != stored {
@@ -72,7 +87,7 @@ func readConfig(server *broker.Config, attributes map[string]string, partitions 
 // readPolicy sets cleanup.policy. A compacted topic also deletes if it has an attribute for its retention.
 func (t *topicConfig) readPolicy(attributes map[string]string) {
 	cleanup := attributes[entry.AttributeCleanup]
-	limits := attributes[retention.AttributeRetentionTime] + attributes[retention.AttributeRetentionBytes]
+	limits := attributes[retention.AttributeRetentionTime] + attributes[retention.AttributeRetentionBytes] + attributes[retention.AttributeQueueBytes]
 	if _, stored := t.values[kafkaconfig.CleanupPolicy]; stored && t.cleanupAttribute() == cleanup {
 		if p := t.policy(); p.compact && p.delete == (limits != "") || !p.compact && (p.delete || limits == entry.RetentionForever) {
 			return
@@ -115,7 +130,7 @@ func (t *topicConfig) attribute(name string) string {
 	if !set && name != kafkaconfig.RetentionMillis { // the policy alone can need a retention time
 		return ""
 	}
-	return mappings[name].store(t, value)
+	return t.mapping(name).store(t, value)
 }
 
 // serverRetention returns the default of retention.ms.
@@ -190,7 +205,14 @@ func loadRetentionTime(t *topicConfig, stored string) string {
 	return loadDuration(t, stored)
 }
 
-func storeRetentionBytes(t *topicConfig, value string) string {
+func storeQueueBytes(t *topicConfig, value string) string {
+	if integer(value) < 0 || !t.policy().delete {
+		return ""
+	}
+	return storeSize(t, value)
+}
+
+func storeTotalBytes(t *topicConfig, value string) string {
 	n, partitions := integer(value), int64(t.partitions)
 	if n < 0 || !t.policy().delete {
 		return ""
@@ -198,6 +220,6 @@ func storeRetentionBytes(t *topicConfig, value string) string {
 	return decimal(min(max(n, 1), math.MaxInt64/partitions) * partitions)
 }
 
-func loadRetentionBytes(t *topicConfig, stored string) string {
+func loadTotalBytes(t *topicConfig, stored string) string {
 	return decimal(integer(stored) / int64(t.partitions))
 }

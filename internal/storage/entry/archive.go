@@ -25,6 +25,17 @@ const (
 // AttributeRetentionBytes limits the size of a topic in a shard, for all its queues together.
 const AttributeRetentionBytes = "retention.bytes"
 
+// AttributeQueueBytes limits the size of each queue of a topic, as Kafka's retention.bytes limits each partition. It needs FormatQueueBytes.
+const (
+	AttributeQueueBytes = "retention.queue.bytes"
+	FormatQueueBytes    = 20
+)
+
+// LimitsSize reports whether the attributes of a topic limit its size, or that of its queues.
+func LimitsSize(attributes map[string]string) bool {
+	return attributes[AttributeRetentionBytes] != "" || attributes[AttributeQueueBytes] != ""
+}
+
 // Forever is the duration of RetentionForever.
 const Forever = time.Duration(math.MaxInt64)
 

@@ -264,7 +264,7 @@ func (ch *TopicChange) unconsumedCuts(m *Service, t *entry.Topic) map[string]sha
 			keep = entry.Forever
 		}
 		cut := shardCut{Older: cmp.Or(keep, c.RetentionTime, entry.Forever), Logged: !c.Outlasts(keep), Unfinished: true}
-		if after[entry.AttributeRetentionBytes] != "" { // any of them may be beyond that size
+		if entry.LimitsSize(after) { // any of them may be beyond that size
 			cut.Older = time.Nanosecond
 		}
 		cuts[shard] = cut

@@ -43,7 +43,7 @@ type TopicChange struct {
 	Writable    *bool             `json:"writable,omitempty"`
 	Ordered     *bool             `json:"ordered,omitempty"`
 	MultiTag    *bool             `json:"multi_tag,omitempty"`
-	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one. message.type is the type of the topic: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE or MIXED."`
+	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"128" doc:"An empty value removes one. message.type is the type of the topic: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE or MIXED."`
 	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
 	Discard     bool              `json:"discard,omitempty" cbor:"-" doc:"Give up what is pending in the queues that are no longer read, and the messages beyond the log that a shorter retention deletes."`

@@ -23,7 +23,7 @@ func (s *Service) keeps(name string) bool {
 	if t == nil || t.Compacted() {
 		return false
 	}
-	if name[0] != '%' || t.Attributes[AttributeUnconsumed]+t.Attributes[AttributeRetentionTime]+t.Attributes[AttributeRetentionBytes] != "" {
+	if name[0] != '%' || t.Attributes[AttributeUnconsumed]+t.Attributes[AttributeRetentionTime] != "" || entry.LimitsSize(t.Attributes) {
 		return t.KeepsUnconsumed()
 	}
 	group, ok := message.GroupOfRetryTopic(name)

@@ -17,6 +17,7 @@ import (
 const (
 	AttributeRetentionTime  = entry.AttributeRetentionTime
 	AttributeRetentionBytes = entry.AttributeRetentionBytes
+	AttributeQueueBytes     = entry.AttributeQueueBytes
 	AttributeUnconsumed     = entry.AttributeUnconsumed
 
 	AttributeCompactionLag = "compaction.lag"     // in place of the setting compaction-lag
@@ -35,8 +36,9 @@ const MinTime = time.Second
 
 // topicLimits is how long a topic keeps its messages; 0: as long as the log, or for ever if it is compacted.
 type topicLimits struct {
-	time  time.Duration
-	bytes int64
+	time       time.Duration
+	bytes      int64 // of all queues in this shard
+	queueBytes int64 // of each queue
 	// inherited says that the topic has the retries or dead letters of a group, and the time of a topic that the group consumes.
 	inherited bool
 }
@@ -49,9 +51,14 @@ func parseTopicLimits(attributes map[string]string) (k topicLimits, err error) {
 				AttributeRetentionTime, text, MinTime, entry.RetentionForever)
 		}
 	}
-	if text, ok := attributes[AttributeRetentionBytes]; ok {
-		if k.bytes, err = strconv.ParseInt(text, 10, 64); err != nil || k.bytes < 1 {
-			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a number of bytes, at least 1, or a size like 1GiB", AttributeRetentionBytes, text)
+	for _, size := range []struct {
+		name  string
+		bytes *int64
+	}{{AttributeRetentionBytes, &k.bytes}, {AttributeQueueBytes, &k.queueBytes}} {
+		if text, ok := attributes[size.name]; ok {
+			if *size.bytes, err = strconv.ParseInt(text, 10, 64); err != nil || *size.bytes < 1 {
+				return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a number of bytes, at least 1, or a size like 1GiB", size.name, text)
+			}
 		}
 	}
 	return k, nil
@@ -96,19 +103,28 @@ func (s *Service) CheckTopic(old, t *entry.Topic) error {
 	if err := s.checkUnconsumed(old, t); err != nil {
 		return err
 	}
+	sizeName, size := AttributeRetentionBytes, k.bytes
+	if k.queueBytes > size {
+		sizeName, size = AttributeQueueBytes, k.queueBytes
+	}
+	if k.queueBytes > 0 {
+		if err := s.store.CheckFormat(entry.FormatQueueBytes); err != nil {
+			return fmt.Errorf("topic %s needs a newer release for %s: %w", t.Name, AttributeQueueBytes, err)
+		}
+	}
 	switch archives := c.Archive != nil && c.Outlasts(k.time) && !t.Compacted() && !t.KeepsUnconsumed(); {
 	case old != nil && !old.Compacted() && t.Compacted() && c.Archive != nil && c.Outlasts(entry.RetentionTime(old.Attributes)):
 		return refusal.New(refusal.InvalidParameter, "topic %s is archived, and the archive cannot be compacted: create a compacted topic, and copy the messages", t.Name)
-	case archives && k.bytes > 0:
+	case archives && size > 0:
 		return refusal.New(refusal.InvalidParameter, "a topic that keeps its messages longer than the log (%v) is archived, and keeps them by age alone: it cannot have %s",
-			c.RetentionTime, AttributeRetentionBytes)
+			c.RetentionTime, sizeName)
 	case archives:
 		if err := s.store.CheckFormat(entry.FormatArchive); err != nil {
 			return err
 		}
-	case c.RetentionBytes > 0 && k.bytes > c.RetentionBytes && !c.Outlasts(k.time) && !t.Compacted():
+	case c.RetentionBytes > 0 && size > c.RetentionBytes && !c.Outlasts(k.time) && !t.Compacted():
 		return refusal.New(refusal.InvalidParameter, "attribute %s is %d, and the log has only %d bytes (retention-bytes): give the topic a %s above retention-time too",
-			AttributeRetentionBytes, k.bytes, c.RetentionBytes, AttributeRetentionTime)
+			sizeName, size, c.RetentionBytes, AttributeRetentionTime)
 	}
 	if !s.NeedsFormat(old, t) {
 		return nil
@@ -190,7 +206,7 @@ func (s *Service) inheritedLimits(own map[string]topicLimits) map[string]topicLi
 			for _, target := range []string{message.RetryTopic(group), message.PopRetryTopicV2(group, source), message.DLQTopic(group)} {
 				queues := st.Queues.Topic([]byte(target))
 				if queues != nil && own[target].time == 0 && (queues.Retained() || s.retainsLocally(source)) {
-					inherited[target] = topicLimits{max(keep, inherited[target].time), own[target].bytes, true}
+					inherited[target] = topicLimits{max(keep, inherited[target].time), own[target].bytes, own[target].queueBytes, true}
 				}
 			}
 		}

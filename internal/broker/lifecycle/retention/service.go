@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -22,6 +23,8 @@ type Service struct {
 	Unarchived func(topic string) (message.Position, error)
 	// Size, if set, gives the bytes of a topic's records.
 	Size func(topic string) int64
+	// ChosenPartitions, if set, gives the number of partitions that a client of Kafka's protocol has chosen for a topic, or 0.
+	ChosenPartitions func(t *entry.Topic) int32
 	// FirstPopped, if set, gives the first message of a queue that a group has popped and not finished, or an offset behind the queue. It is
 	// called under the state lock.
 	FirstPopped func(group, topic string, queue int32) message.QueueOffset

@@ -20,12 +20,11 @@ import (
 type limitedTopic struct {
 	name string
 	topicLimits
-	keeps         bool             // see Service.keeps
-	finished      int64            // with keeps: the sum of the log's start and the first unfinished offsets, at the last trim
-	next          int64            // ms, when its age is looked at again
-	trimmedBefore message.Position // the topic is trimmed by size up to this position
-	samples       []sizeSample
-	removals      int64 // the count of compaction removals when the samples were taken
+	keeps    bool  // see Service.keeps
+	finished int64 // with keeps: the sum of the log's start and the first unfinished offsets, at the last trim
+	next     int64 // ms, when its age is looked at again
+	sizes    sizeCuts
+	trimmed  []message.Position // each queue is trimmed by size up to this position
 }
 
 // retentionSlackDivisor sets the precision of retention: a topic may exceed its time or size limit by the limit divided by this number.
@@ -104,17 +103,19 @@ func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
 // trimTopic deletes the messages that exceed a topic's own retention.
 func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	size := s.measure(t.name)
-	before := t.trimmedBefore
-	if t.bytes > 0 {
-		if before, err = s.excessBefore(t, size); err != nil {
-			return err
-		}
+	if size.topic == nil {
+		return nil
 	}
+	before, err := s.excessBefore(t, size)
+	if err != nil {
+		return err
+	}
+	grown := !slices.Equal(before, t.trimmed)
 	now, ages := s.store.Now(), s.store.Ages.Look()
 	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
 	retries := t.inherited && message.IsRetryTopic(t.name)
 	aged := (t.time > 0 && t.time != entry.Forever || retries) && now >= t.next
-	if size.topic == nil || !aged && !t.keeps && before == t.trimmedBefore {
+	if !aged && !t.keeps && !grown {
 		return nil
 	}
 	var groups []progress
@@ -125,17 +126,20 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	for _, p := range groups {
 		finished += int64(p.unfinished)
 	}
-	if !aged && before == t.trimmedBefore && finished == t.finished {
+	if !aged && !grown && finished == t.finished {
 		return nil
 	}
 	followsLog := aged && retries || t.keeps && size.topic.Retained() && !s.store.Config().Outlasts(t.time) // with its finished messages
 	found := trim{topic: size.topic}
-	for id := range int32(size.queues) {
+	for id := range int32(len(size.queues)) {
 		w, ok := s.store.Window(t.name, id)
 		if !ok || w.Low >= w.High || t.keeps && unfinishedIn(groups, id) <= w.Low {
 			continue
 		}
-		to, err := w.Since(before)
+		to := w.Logged()
+		if before != nil && before[id] > 0 {
+			to, err = w.Since(before[id])
+		}
 		if err == nil && aged && t.time != entry.Forever {
 			var young message.QueueOffset
 			young, err = w.Young(&ages, t.time)
@@ -156,9 +160,8 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	if aged {
 		t.next = now + min(t.time.Milliseconds()/retentionSlackDivisor, time.Minute.Milliseconds())
 	}
-	t.trimmedBefore = before
 	if err = s.storeTrims(ctx, "retention of the topic", found); err == nil {
-		t.finished = finished
+		t.finished, t.trimmed = finished, before
 	}
 	return err
 }

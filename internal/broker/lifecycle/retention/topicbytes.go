@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// sizeSample is the cumulative bytes of a topic before a log position. Only differences between samples are meaningful.
+// sizeSample is the cumulative bytes of some queues before a log position. Only differences between samples are meaningful.
 type sizeSample struct {
 	at    message.Position
 	bytes int64
@@ -16,11 +16,11 @@ type sizeSample struct {
 
 // topicSize is a topic at one moment.
 type topicSize struct {
-	topic    *queue.Topic // nil if there is none
-	queues   int
+	topic    *queue.Topic     // nil if there is none
+	queues   []int64          // the bytes that have come to each since the process began
 	start    message.Position // before which it has no messages
 	dropped  message.Position // the log is dropped up to here, although segments may still be there
-	end      sizeSample       // with the bytes that have come to it since the process began
+	end      sizeSample       // of all queues
 	removals int64
 }
 
@@ -32,51 +32,123 @@ func (s *Service) measure(topic string) (size topicSize) {
 	if t == nil {
 		return size
 	}
-	for _, q := range t.Queues {
+	size.queues = make([]int64, len(t.Queues))
+	for id, q := range t.Queues {
+		size.queues[id] = q.Bytes()
 		size.end.bytes += q.Bytes()
 	}
-	size.topic, size.queues, size.start, size.removals = t, len(t.Queues), min(size.start, t.Start()), t.Removals()
+	size.topic, size.start, size.removals = t, min(size.start, t.Start()), t.Removals()
 	return size
 }
 
-// excessBefore returns the log position before which a topic's messages exceed its size limit. It keeps size samples from that position to
-// the end, and reads the index only between two samples that are too far apart.
-func (s *Service) excessBefore(t *limitedTopic, size topicSize) (message.Position, error) {
-	end := size.end
-	if len(t.samples) == 0 || end.bytes < t.samples[len(t.samples)-1].bytes || t.removals != size.removals { // it is new, was made again, or was compacted
-		t.trimmedBefore, t.samples, t.removals = size.start, []sizeSample{{size.start, end.bytes - unknown}, end}, size.removals
+// sizeCuts follows the size limits of a topic.
+type sizeCuts struct {
+	topic    *queue.Topic
+	removals int64 // the count of compaction removals when the samples were taken
+	all      sizeCut
+	queues   []sizeCut
+}
+
+// sizeCut finds the position before which some queues together exceed a size.
+type sizeCut struct {
+	limit   int64
+	before  message.Position // 0: they do not exceed it
+	samples []sizeSample     // from that position to the end
+}
+
+// queueRange is the queues of a topic from first to before end.
+type queueRange struct{ first, end int32 }
+
+// excessBefore returns, for each queue, the log position before which its messages exceed a size limit; nil if the topic has no such limit.
+//
+// Topics that were stored before data format 20 have Kafka's retention.bytes as the limit of all queues, multiplied by the partitions, and
+// nothing tells that from a limit that was meant for all queues. So where a client of Kafka has chosen the partitions, that limit
+// deletes only what exceeds a partition's share too.
+func (s *Service) excessBefore(t *limitedTopic, size topicSize) ([]message.Position, error) {
+	if t.bytes == 0 && t.queueBytes == 0 {
+		return nil, nil
 	}
-	fine := t.bytes / retentionSlackDivisor
-	if end.bytes-t.samples[len(t.samples)-1].bytes > fine {
-		t.samples = append(t.samples, end)
+	cuts, queues := &t.sizes, len(size.queues)
+	if cuts.topic != size.topic || cuts.removals != size.removals { // it is new, was made again, or was compacted
+		*cuts = sizeCuts{topic: size.topic, removals: size.removals}
+	}
+	if err := s.advance(&cuts.all, t.bytes, size, queueRange{0, int32(queues)}); err != nil {
+		return nil, err
+	}
+	before := slices.Repeat([]message.Position{cuts.all.before}, queues)
+	each, combine := t.queueBytes, func(a, b message.Position) message.Position { return max(a, b) }
+	if each == 0 {
+		each, combine = s.partitionShare(t), func(a, b message.Position) message.Position { return min(a, b) }
+	}
+	if each == 0 {
+		return before, nil
+	}
+	cuts.queues = append(cuts.queues, make([]sizeCut, max(queues-len(cuts.queues), 0))...)
+	for id := range int32(queues) {
+		if err := s.advance(&cuts.queues[id], each, size, queueRange{id, id + 1}); err != nil {
+			return nil, err
+		}
+		before[id] = combine(before[id], cuts.queues[id].before)
+	}
+	return before, nil
+}
+
+// partitionShare divides the size limit of a topic by the partitions that a client of Kafka has chosen. Without such a choice it is 0.
+func (s *Service) partitionShare(t *limitedTopic) int64 {
+	row, exists := s.store.Topic(t.name)
+	if !exists || s.ChosenPartitions == nil {
+		return 0
+	}
+	if partitions := s.ChosenPartitions(&row); partitions > 0 {
+		return max(t.bytes/int64(partitions), 1)
+	}
+	return 0
+}
+
+// advance brings a cut up to date, unless the limit is 0. It reads the index only between two samples that are too far apart.
+func (s *Service) advance(c *sizeCut, limit int64, size topicSize, queues queueRange) error {
+	if limit == 0 {
+		return nil
+	}
+	end := sizeSample{at: size.end.at}
+	for _, bytes := range size.queues[queues.first:queues.end] {
+		end.bytes += bytes
+	}
+	if c.limit != limit || end.bytes < c.samples[len(c.samples)-1].bytes {
+		*c = sizeCut{limit: limit, samples: []sizeSample{{size.start, end.bytes - unknown}, end}}
+	}
+	fine := limit / retentionSlackDivisor
+	if end.bytes-c.samples[len(c.samples)-1].bytes > fine {
+		c.samples = append(c.samples, end)
 	}
 	for {
-		n := sort.Search(len(t.samples), func(i int) bool { return end.bytes-t.samples[i].bytes < t.bytes })
+		n := sort.Search(len(c.samples), func(i int) bool { return end.bytes-c.samples[i].bytes < limit })
 		if n == 0 {
-			return t.trimmedBefore, nil
+			return nil
 		}
-		t.samples = append(t.samples[:0], t.samples[n-1:]...)
-		from, to := t.samples[0], t.samples[1]
+		c.samples = append(c.samples[:0], c.samples[n-1:]...)
+		from, to := c.samples[0], c.samples[1]
 		if to.bytes-from.bytes <= fine || to.at-from.at < 2 {
-			return from.at, nil
+			c.before = from.at
+			return nil
 		}
-		between, err := s.sampleSizes(t.name, size.queues, from.at, to)
+		between, err := s.sampleSizes(size.topic.Name, queues, from.at, to)
 		if err != nil {
-			return t.trimmedBefore, err
+			return err
 		}
-		t.samples = slices.Replace(t.samples, 0, 1, between...)
+		c.samples = slices.Replace(c.samples, 0, 1, between...)
 	}
 }
 
 // unknown stands for an unknown size, and is larger than any topic.
 const unknown = 1 << 60
 
-// sampleSizes reads the index to take size samples of a topic within a part of the log.
-func (s *Service) sampleSizes(topic string, queues int, from message.Position, to sizeSample) (samples []sizeSample, err error) {
+// sampleSizes reads the index to take size samples of some queues within a part of the log.
+func (s *Service) sampleSizes(topic string, queues queueRange, from message.Position, to sizeSample) (samples []sizeSample, err error) {
 	step := (to.at-from)/(4*retentionSlackDivisor) + 1
 	sums := make([]int64, (to.at-from)/step+1)
 	block := make([]queue.Entry, 1024)
-	for id := range int32(queues) {
+	for id := queues.first; id < queues.end; id++ {
 		w, ok := s.store.Window(topic, id)
 		if !ok {
 			continue

@@ -20,7 +20,7 @@ func (s *Service) DeleteBefore(ctx context.Context, topic string, queue int32, b
 	switch {
 	case !ok:
 		return 0, refusal.New(refusal.TopicNotFound, "shard %s has no queue %d of topic %s", s.store.Config().Name, queue, topic)
-	case t.Compacted() && t.Attributes[AttributeRetentionTime]+t.Attributes[AttributeRetentionBytes] == "":
+	case t.Compacted() && t.Attributes[AttributeRetentionTime] == "" && !entry.LimitsSize(t.Attributes):
 		return 0, refusal.New(refusal.IllegalOperation, "topic %s keeps the newest message of each key: a message without a body deletes a key", topic)
 	case before < 0 || before > w.High:
 		return 0, refusal.New(refusal.NoMessage, "queue %d of topic %s ends at offset %d, so it has no offset %d", queue, topic, w.High, before)

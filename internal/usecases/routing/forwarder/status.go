@@ -137,7 +137,7 @@ func (s *Service) Progress(b *broker.Broker, name string, fromQueue int32) (list
 			}
 			if lag > 0 && last.head.stored > 0 {
 				one.LagAge = max(now.Sub(time.UnixMilli(last.head.stored)), 0)
-				one.RetentionUse = retentionUse(b, &t, last.head.position, one.LagAge, lag*int64(last.head.size*len(statuses)))
+				one.RetentionUse = retentionUse(b, &t, last.head.position, one.LagAge, lag*int64(last.head.size), len(statuses))
 			}
 			sum.Add(&one)
 		}
@@ -156,8 +156,8 @@ func (s *Service) isResumed(problem error) bool {
 	return b == nil || !b.Paused
 }
 
-// retentionUse is how near a message is to its deletion, from 0 to 1: by its age, by the size of the log behind it, or by that of its topic.
-func retentionUse(b *broker.Broker, t *entry.Topic, at message.Position, age time.Duration, topicBytes int64) (use float64) {
+// retentionUse is how near a message is to its deletion, from 0 to 1: by its age, by the size of the log behind it, or by that of its topic or queue.
+func retentionUse(b *broker.Broker, t *entry.Topic, at message.Position, age time.Duration, queueBytes int64, queues int) (use float64) {
 	c, own := b.Config(), entry.RetentionTime(t.Attributes)
 	if t.Compacted() && own == 0 || b.KeepsAll(t.Name) {
 		return 0
@@ -169,7 +169,10 @@ func retentionUse(b *broker.Broker, t *entry.Topic, at message.Position, age tim
 		use = max(use, float64(b.Shard().Applied()-at)/float64(c.RetentionBytes))
 	}
 	if limit, _ := strconv.ParseInt(t.Attributes[entry.AttributeRetentionBytes], 10, 64); limit > 0 {
-		use = max(use, float64(topicBytes)/float64(limit))
+		use = max(use, float64(queueBytes)*float64(queues)/float64(limit))
+	}
+	if limit, _ := strconv.ParseInt(t.Attributes[entry.AttributeQueueBytes], 10, 64); limit > 0 {
+		use = max(use, float64(queueBytes)/float64(limit))
 	}
 	return min(use, 1)
 }
