@@ -224,11 +224,6 @@
                 <breakBuildOnBinaryIncompatibleModifications>true</breakBuildOnBinaryIncompatibleModifications>
                 <breakBuildOnSourceIncompatibleModifications>true</breakBuildOnSourceIncompatibleModifications>
                 <ignoreMissingOldVersion>false</ignoreMissingOldVersion>
-                <!-- japicmp takes a new element of an annotation for an abstract method, although it has a default. -->
-                <excludes>
-                  <exclude>io.metaq.spring.ProcessOnce#name()</exclude>
-                  <exclude>io.metaq.spring.ProcessOnce#transactionManager()</exclude>
-                </excludes>
               </parameter>
             </configuration>
             <executions>

@@ -37,8 +37,8 @@ func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 	t.Parallel()
 	first := firstContents(t)
 	for format := 2; format <= daemon.FormatVersion; format++ {
-		if format == 18 && !long {
-			continue // the folders of release 29aaa797 have the same contents
+		if (format == 18 || format == 19) && !long {
+			continue // the folders of the releases 29aaa797 and 42bd52d9 have the same contents
 		}
 		requireWhole(t, fmt.Sprint("format", format), format, first)
 	}
@@ -285,6 +285,9 @@ func unpackFolders(t *testing.T, name string, format int) (g group) {
 		}
 		if format >= 16 {
 			n.useArchiveOf(t, name)
+		}
+		if format >= 19 {
+			n.withAMQP()
 		}
 		unpack(t, archive, n.path("data"))
 		compressed, _ := filepath.Glob(n.path("data/broker-a/log/*.zst"))

@@ -21,29 +21,55 @@ func TestFoldersOfReleasedClustersOpenWhole(t *testing.T) {
 	first := firstContents(t)
 	t.Run("e55e5b8", func(t *testing.T) { requireWhole(t, "e55e5b8", 5, first) })
 	t.Run("52fa6c68", func(t *testing.T) { requireWhole(t, "52fa6c68", 11, first)[0].awaitStoredSpool() })
-	t.Run("29aaa797", func(t *testing.T) {
-		n := requireWhole(t, "29aaa797", 18, first)[0]
+	withCompleteReleases(t, func(t *testing.T, name string, format int) {
+		n := requireWhole(t, name, format, first)[0]
 		n.awaitStoredSpool()
-		require.Equal(t, len(n.read("pops"))-1, n.continueExport(t, "29aaa797", "pops"))
+		require.Equal(t, len(n.read("pops"))-1, n.continueExport(t, name, "pops"))
+		if format >= 19 {
+			n.requireWaiting("--token-file", n.path("session"))
+		}
 	})
+}
+
+// withCompleteReleases runs a test for each release that has also stored backups, archives, exports and a single server.
+func withCompleteReleases(t *testing.T, test func(t *testing.T, name string, format int)) {
+	t.Run("29aaa797", func(t *testing.T) { test(t, "29aaa797", 18) })
+	t.Run("42bd52d9", func(t *testing.T) { test(t, "42bd52d9", 19) })
 }
 
 func TestTheStoredBackupOfAReleasedClusterIsRestoredWhole(t *testing.T) {
 	t.Parallel()
-	g := group{restoreStored(t, "29aaa797")}
-	g.start("--set=join-nodes=1")
-	g.requireContents("29aaa797", 18, firstContents(t))
+	first := firstContents(t)
+	withCompleteReleases(t, func(t *testing.T, name string, format int) {
+		g := group{restoreStored(t, name)}
+		g.start("--set=join-nodes=1")
+		g.requireContents(name, format, first)
+		if format >= 19 {
+			g[0].requireWaiting("--token-file", g[0].path("session"))
+		}
+	})
 }
 
 func TestTheDataOfAReleasedSingleServerOpenWhole(t *testing.T) {
 	t.Parallel()
-	const name = "29aaa797.single"
-	t.Run("backup", func(t *testing.T) { restoreStored(t, name).requireSingleServer() })
-	t.Run("folder", func(t *testing.T) {
-		n := unpackFolders(t, name, 18)[0]
-		n.requireSingleServer()
-		n.requireArchiveWithoutServer()
-		require.Zero(t, n.continueExport(t, name, "packed"))
+	withCompleteReleases(t, func(t *testing.T, release string, format int) {
+		name := release + ".single"
+		t.Run("backup", func(t *testing.T) {
+			n := restoreStored(t, name)
+			n.requireSingleServer()
+			if format >= 19 {
+				n.requireWaiting()
+			}
+		})
+		t.Run("folder", func(t *testing.T) {
+			n := unpackFolders(t, name, format)[0]
+			n.requireSingleServer()
+			n.requireArchiveWithoutServer()
+			require.Zero(t, n.continueExport(t, name, "packed"))
+			if format >= 19 {
+				n.requireWaiting()
+			}
+		})
 	})
 }
 
@@ -63,7 +89,7 @@ func inFirstQueue(bodies ...string) map[place]string {
 
 // restoreStored verifies the backups with a name, and restores the newest one for a node that is not started.
 func restoreStored(t *testing.T, name string) *node {
-	n := newNode(t).withKafka()
+	n := newNode(t).withKafka().withAMQP()
 	n.useArchiveOf(t, name)
 	unpack(t, "testdata/"+name+".backups.tar.zst", n.path("backups"))
 	n.runLocal("backup", "verify", "--from", n.path("backups"))

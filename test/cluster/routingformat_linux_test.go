@@ -13,8 +13,8 @@ import (
 )
 
 // An older node would forward nothing while it leads a shard.
-func TestNothingIsBoundBesideANodeOfTheLastRelease(t *testing.T) {
-	release := released(t, previousVariable)
+func TestNothingIsBoundBesideAnOlderNode(t *testing.T) {
+	release := released(t, mixableVariable)
 	t.Parallel()
 	g := newGroup(t).running(release).form(2)
 	upgrade := func(n *node) {
@@ -52,7 +52,7 @@ func TestNothingIsBoundBesideANodeOfTheLastRelease(t *testing.T) {
 	n.awaitMessages("copies", 2)
 	for _, n := range g {
 		eventually(t, func() error {
-			return errorUnless(formatOf(n) == entry.FormatRouting, "an older release could open the folder")
+			return errorUnless(formatOf(n) >= entry.FormatRouting, "an older release could open the folder")
 		})
 	}
 }

@@ -53,7 +53,7 @@ func (t *target) archiveWriter(programName string, write func(io.Writer, []file,
 		if err != nil {
 			return err
 		}
-		files, err := tracked("LICENSE", "README.md", "README.zh-CN.md", "SECURITY.md", "docs", "deploy")
+		files, err := tracked("CHANGELOG.md", "LICENSE", "README.md", "README.zh-CN.md", "SECURITY.md", "docs", "deploy")
 		if err != nil {
 			return err
 		}

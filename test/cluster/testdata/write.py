@@ -19,6 +19,7 @@ HERE = Path(__file__).resolve().parent
 FIRST = HERE / "../../../internal/server/testdata/34f9de6/stopped.tar.zst"
 PORT = 21911
 KAFKA_PORT = 21912
+AMQP_PORT = 21913
 SOURCE_HOST = "127.251.9.9"
 SOURCE_TIME = 1_700_000_000_000  # ms
 EXPORTED_UNTIL = "2026-01-05T10:10:00Z"  # between two messages of pops
@@ -126,6 +127,85 @@ def transact(hosts: list[str]) -> None:
             call(26, 0, name + producer + commit, slice(4, 6))
 
 
+class Channel:
+    """Channel 1 of a connection of AMQP 0-9-1."""
+
+    def __init__(self, conn: socket.socket) -> None:
+        self.conn, self.input = conn, conn.makefile("rb")
+        conn.sendall(b"AMQP\0\0\x09\x01")
+        self.expect(10, 10)
+        self.send(10, 11, bytes(4) + sized("B", b"PLAIN") + sized("I", b"\0guest\0guest") + sized("B", b"en_US"))
+        self.send(10, 31, self.expect(10, 30)[:6] + bytes(2))
+        self.call(10, 40, sized("B", b"/") + bytes(2))
+        self.call(20, 10, bytes(1))
+        self.call(85, 10, bytes(1))  # Confirm.Select
+
+    def frame(self, kind: int, payload: bytes, channel: int = 1) -> None:
+        self.conn.sendall(struct.pack(">BH", kind, channel) + sized("I", payload) + b"\xce")
+
+    def send(self, cls: int, method: int, fields: bytes) -> None:
+        self.frame(1, struct.pack(">HH", cls, method) + fields, channel=int(cls != 10))
+
+    def expect(self, cls: int, method: int) -> bytes:
+        """Returns the fields of the next method, which has to be this one."""
+        kind = 0
+        while kind != 1:
+            kind, _, size = struct.unpack(">BHI", self.input.read(7))
+            payload = self.input.read(size + 1)[:-1]
+        assert payload[:4] == struct.pack(">HH", cls, method), payload
+        return payload[4:]
+
+    def call(self, cls: int, method: int, fields: bytes) -> bytes:
+        self.send(cls, method, fields)
+        return self.expect(cls, method + 1)
+
+    def publish(self, exchange: str, key: str, body: str) -> None:
+        self.send(60, 40, names(exchange, key) + bytes(1))
+        self.frame(2, struct.pack(">HHQHB", 60, 0, len(body), 0x1000, 2))  # persistent
+        self.frame(3, body.encode())
+        self.expect(60, 80)
+
+
+def names(*texts: str) -> bytes:
+    """Begins the fields of a method of AMQP."""
+    return bytes(2) + b"".join(sized("B", text.encode()) for text in texts)
+
+
+def add_queues(host: str) -> None:
+    """Declares three bound queues, has mail reject the first of its three messages, and deletes the queue gone."""
+    with socket.create_connection((host, AMQP_PORT)) as conn:
+        channel, durable = Channel(conn), b"\2"
+        for exchange, kind in (("news", "topic"), ("refusals", "fanout")):
+            channel.call(40, 10, names(exchange, kind) + durable + bytes(4))
+        to_refusals = sized("B", b"x-dead-letter-exchange") + b"S" + sized("I", b"refusals")
+        for queue, exchange, pattern, arguments in (("rejected", "refusals", "", b""), ("mail", "news", "user.*", to_refusals), ("gone", "news", "#", b"")):
+            channel.call(50, 10, names(queue) + durable + sized("I", arguments))
+            channel.call(50, 20, names(queue, exchange, pattern) + bytes(5))
+        for i in range(3):
+            channel.publish("news", "user.created", f"mail {i}")
+        tag = channel.call(60, 70, names("mail") + bytes(1))[:8]
+        channel.send(60, 90, tag + bytes(1))
+        while channel.call(50, 10, names("rejected") + b"\1" + bytes(4))[9:13] != struct.pack(">I", 1):
+            time.sleep(1)
+        channel.call(50, 40, names("gone") + bytes(1))
+        channel.call(10, 50, struct.pack(">HBHH", 200, 0, 0, 0))
+
+
+def add_waiting(run: Callable[[str], str], host: str) -> None:
+    """Adds messages that wait: in queues, for a paused binding, and as dead letters. Also Kafka's retention.bytes."""
+    add_queues(host)
+    for topic in ("bound", "copied"):
+        run(f"topic create {topic} --queues 1 --broker broker-a")
+    run("route bind bound copied --name waiting --paused")
+    run("message send --topic bound --body waiting --count 2")
+    run("group create failing --retry-max 0")
+    while not json.loads(run("dead-letter list --group failing --output json"))[1:]:
+        urllib.request.urlopen(f"http://{host}:{PORT}/api/v1/topics/bound/receive?group=failing&max=2&wait=2s&invisible=1s", b"").close()
+    one = struct.pack(">i", 1)
+    topic = sized("h", b"limited") + struct.pack(">ihi", 2, -1, 0) + one + sized("h", b"retention.bytes") + sized("h", b"1000000")
+    assert call_kafka(host, 19, 4, one + topic + struct.pack(">ib", 30_000, 0))[17:19] == b"\0\0"
+
+
 def record(topic: str, offset: int, body: str) -> bytes:
     """Encodes a message of queue 0 as RocketMQ stores it. Its body is also its key."""
     host = struct.pack(">4BI", 192, 0, 2, 1, 10911)
@@ -144,7 +224,7 @@ def add_imports(program: str, host: str, folder: Path) -> None:
         urllib.request.urlopen(urllib.request.Request(f"http://{host}:{PORT}/api/v1{path}", data, {"Content-Type": "application/json"}, method=method)).close()
 
     source = f"{SOURCE_HOST}:{PORT}"
-    names = subprocess.Popen([program, "server", "--data", folder / "names", "--bind", SOURCE_HOST, f"--broker-port={PORT}", *FLAGS])
+    server = subprocess.Popen([program, "server", "--data", folder / "names", "--bind", SOURCE_HOST, f"--broker-port={PORT}", *FLAGS])
     try:
         for shard in ("dropped", "copying", "sealed"):
             call("POST", "/imports", {"shard": shard, "nameservers": [source], "cluster": "Old", "address": source})
@@ -157,8 +237,8 @@ def add_imports(program: str, host: str, folder: Path) -> None:
         call("PATCH", "/imports/sealed", {"phase": "sweeping", "held": ["imported"]})
         call("POST", "/imports/sealed/adopt", record("imported", 1002, "late"))
     finally:
-        names.terminate()
-        names.wait()
+        server.terminate()
+        server.wait()
 
 
 def add_scale(run: Callable[[str], str], host: str) -> None:
@@ -249,6 +329,8 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         add_retention(run, host)
         run("topic create transacted --queues 1 --broker broker-b")
         transact(hosts)
+    if number >= 20 or spools and number >= 19:
+        add_waiting(run, host)
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
@@ -305,11 +387,12 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
     sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
     kafka = [f"--kafka-port={KAFKA_PORT}"] if number >= 14 else []
+    amqp = [f"--amqp-port={AMQP_PORT}"] if number >= 19 else []
     archive = [f"--set=archive={folder / 'archive'}"] if number >= 16 else []
     (folder / hosts[0]).mkdir()
     (folder / "archive").mkdir()
     subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
-    flags = [f"--broker-port={PORT}", *FLAGS, *kafka, *archive, *join]
+    flags = [f"--broker-port={PORT}", *FLAGS, *kafka, *amqp, *archive, *join]
     lines = [[program, "server", "--data", str(folder / host), "--bind", host, *flags, *sites[host]] for host in hosts]
     servers = [subprocess.Popen(line) for line in lines]
     try:
@@ -339,14 +422,15 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     if complete:
         for part in ("backups", "export"):
             pack(folder / part, f"{name}.{part}")
-        write_single(program, f"{name}.single", f"127.251.{network}.4", folder / "single")
+        write_single(program, number, f"{name}.single", f"127.251.{network}.4", folder / "single")
 
 
-def write_single(program: str, name: str, host: str, folder: Path) -> None:
+def write_single(program: str, number: int, name: str, host: str, folder: Path) -> None:
     """Has a release found a single server, kills it, and packs its folder, archive, backups and export."""
     run = runner(program, host)
     (folder / "archive").mkdir(parents=True)
     flags = [f"--broker-port={PORT}", f"--kafka-port={KAFKA_PORT}", *FLAGS, f"--set=archive={folder / 'archive'}", "--set=checkpoint-interval=1s"]
+    flags += [f"--amqp-port={AMQP_PORT}"] if number >= 19 else []
     server = subprocess.Popen([program, "server", "--data", folder / "data", "--bind", host, *flags])
     try:
         time.sleep(5)  # until it serves
@@ -363,6 +447,8 @@ def write_single(program: str, name: str, host: str, folder: Path) -> None:
         run("topic resize filler --queues 2 --keep-order")
         time.sleep(30)  # until the segment with both batches is compressed
         run("message send --topic packed --body last")
+        if number >= 19:
+            add_waiting(run, host)
         run(f"export parquet --topic packed --to {folder / 'export'}")
         run(f"backup create --to {folder / 'backups'}")
     finally:

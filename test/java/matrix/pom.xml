@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Compares Spring applications with and without the starter. It uses only the API of commit 29aaa797. -->
+<!-- Compares Spring applications with and without the starter. It uses only the API of the last release. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
