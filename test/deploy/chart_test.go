@@ -171,7 +171,8 @@ func TestAnUpgradeFromTheLastChartHasAWayBack(t *testing.T) {
 		require.EqualValues(t, 6, r.stops.Load())
 		verify()
 
-		// That chart has not kept the key of its authority.
+		// The charts before 1.0.0 have not kept the key of their authority.
+		output(t, "kubectl", "delete", "secret", set+"-authority")
 		trusted := r.secret(set + "-tls")
 		r.upgrade("--set", "service.hosts={mq.example.com},image.tag=")
 		require.Equal(t, trusted, r.secret(set+"-tls"))
@@ -247,6 +248,37 @@ func TestNewHostsReachTheCertificate(t *testing.T) {
 	r.requireCertificateFor("mq.example.com", first["ca.crt"])
 	r.requireCertificateFor("eu.mq.example.com", first["ca.crt"])
 	require.NotContains(t, string(output(t, "helm", "get", "notes", "orders")), "WARNING")
+}
+
+func TestTheChartsServicesAreNamedByEachExternalDNS(t *testing.T) {
+	services := string(output(t, "helm", "template", "orders", chart, "--show-only", "templates/services.yaml",
+		"--set", "external.domain=mq.example.com,external.annotations.own=kept"))
+	for i := range 3 {
+		const want = `{"external-dns.alpha.kubernetes.io/hostname":"%s-%d.mq.example.com","external-dns.kubernetes.io/hostname":"%[1]s-%[2]d.mq.example.com","own":"kept"}`
+		require.Contains(t, services, fmt.Sprintf(want, set, i))
+	}
+}
+
+func TestTheChartsArchiveOutlastsItsBackups(t *testing.T) {
+	render := func(values string) string {
+		return string(output(t, "helm", "template", "orders", chart, "--show-only", "templates/configmap.yaml", "--set-json", values))
+	}
+	require.NotContains(t, render("settings={}"), "archive-grace")
+	const place, day = `backup.to="s3://a/b",`, 24
+	for values, hours := range map[string]int{
+		`backup.schedule="0 3 * * *"`:                                  (30 + 2 + 7) * day,
+		`backup.schedule=""`:                                           (30 + 2 + 7) * day,
+		`backup.schedule="@hourly",backup.keep="90 days"`:              (90 + 2 + 7) * day,
+		`backup.schedule="@daily",backup.keep="1.5d2h90m"`:             36 + 4 + (2+7)*day,
+		`backup.schedule="0 3 * * SUN",backup.keep="720h"`:             (30 + 14 + 7) * day,
+		`backup.schedule="0 3 31 * ?"`:                                 (30 + 124 + 7) * day,
+		`backup.schedule="0 3 1 1 *"`:                                  (30 + 732 + 7) * day,
+		`backup.schedule="@daily",backup.keep=0`:                       175200,
+		`backup.schedule="@daily",backup.keep="99999d"`:                175200,
+		`backup.schedule="@daily",settings={"archive-grace":"10000h"}`: 10000,
+	} {
+		require.Contains(t, render(place+values), fmt.Sprintf(" archive-grace: %dh\n", hours), values)
+	}
 }
 
 func TestChartValues(t *testing.T) {

@@ -46,7 +46,7 @@ stomp: false
 backup:
   schedule: ""
   to: ""     # a bucket's address, or /backup with a claim
-  keep: 30d
+  keep: 30d  # with the schedule, it decides archive-grace: a backup needs the objects of the archive
   claim: ""  # a PersistentVolumeClaim, mounted at /backup
   secret: "" # a Secret with variables such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
   serviceAccount: "" # for keys of a role

@@ -84,10 +84,36 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if .Values.stomp -}}
 {{- $_ := set $settings "stomp-port" 61613 -}}
 {{- end -}}
+{{- if or .Values.backup.schedule .Values.backup.to -}}
+{{- $_ := set $settings "archive-grace" (include "metaq.archiveGrace" .Values.backup) -}}
+{{- end -}}
 {{- range $name, $value := .Values.settings -}}
 {{- $_ := set $settings $name $value -}}
 {{- end -}}
 {{- toYaml $settings -}}
+{{- end }}
+
+{{/*
+A backup names the objects of the archive, so they have to outlast it. It is deleted by the first run after `keep`, and can be restored to any
+time since the run before it. A further week is for runs that fail. A `keep` of 0 deletes no backup, and gets the setting's largest value.
+*/}}
+{{- define "metaq.archiveGrace" -}}
+{{- $keep := 0.0 -}}
+{{- $hours := dict "d" 24.0 "h" 1.0 "m" (divf 1 60) "s" (divf 1 3600) -}}
+{{- range regexFindAll "[0-9.]+ *[a-z]" (.keep | toString | lower) -1 -}}
+{{- $keep = addf $keep (mulf (regexFind "[0-9.]+" .) (get $hours (trunc -1 .) | default 0)) -}}
+{{- end -}}
+{{- $schedule := regexReplaceAll " +" (.schedule | toString | trim | replace "?" "*") " " -}}
+{{- $days := 366 -}}
+{{- if regexMatch `^(|@hourly|@daily|@midnight|\S+ \S+ \* \* \*)$` $schedule -}}
+{{- $days = 1 -}}
+{{- else if regexMatch `^(@weekly|\S+ \S+ \* \* \S+)$` $schedule -}}
+{{- $days = 7 -}}
+{{- else if regexMatch `^(@monthly|\S+ \S+ \S+ \* \S+)$` $schedule -}}
+{{- $days = 62 -}}
+{{- end -}}
+{{- $longest := 175200 -}}
+{{ eq $keep 0.0 | ternary $longest (min $longest (add (ceil $keep) (mul 24 (add $days $days 7)))) }}h
 {{- end }}
 
 {{- define "metaq.image" -}}

@@ -52,7 +52,9 @@ kind: Service
 metadata:
   name: {{ $pod }}
   labels: {{- include "metaq.labels" . | nindent 4 }}
-  annotations: {{ merge (dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod .Values.external.domain)) .Values.external.annotations | toJson }}
+  {{- /* ExternalDNS reads only the first annotation from v0.22.0 on, and only the second before. */}}
+  {{- $host := printf "%s.%s" $pod .Values.external.domain }}
+  annotations: {{ merge (dict "external-dns.kubernetes.io/hostname" $host "external-dns.alpha.kubernetes.io/hostname" $host) .Values.external.annotations | toJson }}
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
