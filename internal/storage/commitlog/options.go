@@ -34,6 +34,8 @@ type Options struct {
 	Prewrite bool
 	// Alone says that no other replica has the log: what this disk has lost cannot be had from elsewhere.
 	Alone bool
+	// KnownSize says that the log was written with SegmentBytes, so that a shorter file has been cut.
+	KnownSize bool
 	// PlainRing takes the portable ring (two copies at its seam) where a ring mapped twice would be available. The bytes are the same.
 	PlainRing bool
 	// Cache bounds what old readers and large records take of the page cache. No bound when nil.

@@ -32,7 +32,7 @@ func (o *Options) keepSize() error {
 			plain = f.start
 		}
 	}
-	if last < 0 || longest == 0 {
+	if last < 0 || longest == 0 || o.KnownSize && longest <= o.SegmentBytes {
 		return nil
 	}
 	memory, err := o.inMemory(plain)

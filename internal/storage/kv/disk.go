@@ -2,8 +2,11 @@ package kv
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -88,10 +91,22 @@ func (f *diskFile) ReadAt(p []byte, off int64) (n int, err error) {
 	for wait := firstWait; ; wait *= 4 {
 		n, err = f.File.ReadAt(p, off)
 		if err == nil || errors.Is(err, io.EOF) || wait > maxWait {
-			return n, f.named("read", err)
+			return n, f.readError(err, n < len(p))
 		}
 		<-time.After(wait)
 	}
+}
+
+// readError finds damage that the engine would pass on as an ordinary error for ever: a table that was cut short while it was open, and
+// a bad sector.
+func (f *diskFile) readError(err error, short bool) error {
+	cut := short && errors.Is(err, io.EOF) && strings.HasSuffix(f.name, ".sst")
+	if !f.state.open.Load() || !cut && !(errors.Is(err, syscall.EIO) && f.state.distrustsUnreadable.Load()) {
+		return f.named("read", err)
+	}
+	err = fmt.Errorf("%w: read %s: %w", ErrDamaged, f.name, err)
+	f.state.damaged(err)
+	return err
 }
 
 // Write implements io.Writer. A full disk may have taken the beginning of p.

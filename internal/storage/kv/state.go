@@ -47,6 +47,8 @@ type state struct {
 	broken  atomic.Pointer[error]
 	unread  atomic.Int64 // reads that failed in the background
 	waiting atomic.Int64 // writes that wait for free space
+
+	distrustsUnreadable atomic.Bool // see Store.DistrustUnreadable
 }
 
 func newState(fs vfs.FS, dir string, log *slog.Logger) *state {
@@ -188,7 +190,7 @@ func (s *state) damaged(err error) {
 		return
 	}
 	s.fail(err)
-	s.log.Error("the views' store is damaged: messages are safe in the log, the next start folds the views from it again", "dir", s.dir, "error", err)
+	s.log.Error("the views' store is damaged: messages are safe in the log, and the views are folded from it again when the shard is opened", "dir", s.dir, "error", err)
 	if e := Distrust(s.fs, s.dir, "found while it was in use: "+err.Error()); e != nil {
 		s.log.Warn("the damage cannot be noted for the next start", "dir", s.dir, "error", e)
 	}

@@ -180,6 +180,10 @@ func (s *Store) Failed() <-chan struct{} { return s.state.failed }
 // Failure is nil while the store works.
 func (s *Store) Failure() error { return s.state.failure() }
 
+// DistrustUnreadable makes an I/O error that outlasts the retries of a read count as damage. It is for a store that can be replaced
+// without a loss.
+func (s *Store) DistrustUnreadable() { s.state.distrustsUnreadable.Store(true) }
+
 // StopWaitingForSpace makes current and later calls of Flush fail with ErrFull instead of waiting for free disk space. It is for shutdown, and may be
 // called once.
 func (s *Store) StopWaitingForSpace() { close(s.state.hurry) }

@@ -147,7 +147,7 @@ func TestTheFileOfMembers(t *testing.T) {
 
 	c := newTrio(t)
 	c.overwrite(1, "raft.members", 9, []byte{1})
-	require.ErrorContains(t, c.cutPower(1, nil), "raft.members: it is damaged")
+	require.ErrorIs(t, c.cutPower(1, nil), ErrDamaged)
 }
 
 func withSum(b []byte) []byte {

@@ -51,8 +51,12 @@ type Options struct {
 	Refounded bool
 	// NameReused says that a removed shard had this name. Nothing is lost, but the first entry has consumers' offsets checked as after a loss.
 	NameReused bool
-	Log        *commitlog.Log
-	FS         vfs.FS
+	// Established says that the replica has been opened before, so that its files must exist.
+	Established bool
+	// Reached is a position up to which the replica is known to have applied its log. A shorter log puts it in doubt.
+	Reached message.Position
+	Log     *commitlog.Log
+	FS      vfs.FS
 	// StatePath is the file of term and vote.
 	StatePath string
 	Base      Base
@@ -130,6 +134,11 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 	if err := n.loadReplica(); err != nil {
 		return nil, rec, err
 	}
+	if !n.alone() && !n.fresh {
+		if err := checkVote(o.FS, o.StatePath); err != nil { // before openState creates the file
+			return nil, rec, err
+		}
+	}
 	if n.state, err = openState(o.FS, o.StatePath); err != nil {
 		return nil, rec, err
 	}
@@ -169,7 +178,7 @@ func (n *Node) recover() (commitlog.Recovery, error) {
 	change := n.st.committed // the newest change of members
 	return n.opts.Log.Recover(n.opts.Base.Position, look, func(f *commitlog.Frame) error {
 		if want := n.st.last() + 1; f.Index != want {
-			return fmt.Errorf("entry %d follows entry %d at position %d", f.Index, want-1, f.Position)
+			return fmt.Errorf("%w: entry %d follows entry %d at position %d", ErrDamaged, f.Index, want-1, f.Position)
 		}
 		n.st.add(describe(f.Header))
 		if n.alone() {

@@ -17,6 +17,9 @@ const replicaMagic = "MQRM\x01"
 // ErrReplica means that a node cannot start as the replica that its folder says it is.
 var ErrReplica = errors.New("cannot start as this replica")
 
+// ErrDamaged means that the members are lost, or that the log lacks entries which the replica's other files name.
+var ErrDamaged = errors.New("the replica's files are damaged")
+
 // replica is what a node with a network keeps beside term and vote. One without has no such file.
 type replica struct {
 	id      uint64
@@ -39,7 +42,7 @@ func parseReplica(b []byte) (r replica, err error) {
 	end := len(b) - 4
 	switch {
 	case end < at+17 || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
-		return r, errors.New("it is damaged; replace this replica by a new one")
+		return r, fmt.Errorf("%w: the checksum is wrong", ErrDamaged)
 	case string(b[:at]) != replicaMagic || b[at] > 1:
 		return r, errors.New("a newer version of metaq wrote it; start that one")
 	}
@@ -78,6 +81,9 @@ func (n *Node) loadReplica() error {
 	path := n.replicaPath()
 	b, err := readFile(n.opts.FS, path)
 	if n.fresh = errors.Is(err, iofs.ErrNotExist); n.fresh {
+		if n.opts.Established {
+			return fmt.Errorf("%w: %s is missing", ErrDamaged, path)
+		}
 		n.replica = replica{id: n.opts.ID, members: Members{Voters: sorted(n.opts.Voters)}}
 		if n.alone() && len(n.opts.Voters) > 1 {
 			return fmt.Errorf("%w: there are other voters, and no network", ErrReplica)
@@ -107,7 +113,7 @@ func (n *Node) rejoin(cutFrames int) error {
 		n.replica.since = n.st.last()
 		n.doubt = newDoubt() // the former members may have committed more, so the election records a loss
 	case n.replica.since > n.st.last():
-		return fmt.Errorf("%w: its log ends at entry %d, and had entry %d on the disk; replace it by a new one", ErrReplica, n.st.last(), n.replica.since)
+		return fmt.Errorf("%w: %w: its log ends at entry %d, and had entry %d on the disk", ErrReplica, ErrDamaged, n.st.last(), n.replica.since)
 	case n.fresh && n.st.last() > 0 && (len(n.opts.Voters) > 1 || n.opts.Voters[0] != n.opts.ID):
 		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; on others, `metaq cluster rejoin` sets it aside", ErrReplica, n.replicaPath())
 	case n.fresh:
@@ -117,6 +123,8 @@ func (n *Node) rejoin(cutFrames int) error {
 		n.replica.since = n.st.last() // changes of members in a founder's log are those of an earlier cluster
 	case n.replica.unsure && !n.cacheSurvived():
 		n.beginDoubt("its machine did not stop in order with durability async, or it had not caught up")
+	case n.opts.Log.Tail() < n.opts.Reached:
+		n.beginDoubt("its log has lost entries that it had applied")
 	case cutFrames > 0: // frames promise little while a follower is behind
 		n.beginDoubt("whole entries followed a bad one at the end of its log")
 	}
@@ -140,10 +148,13 @@ func (n *Node) saveReplica(r replica) error {
 	return err
 }
 
-func (r replica) write(fs vfs.FS, path string) error {
+func (r replica) write(fs vfs.FS, path string) error { return replaceFile(fs, path, r.encode()) }
+
+// replaceFile writes a file durably and atomically.
+func replaceFile(fs vfs.FS, path string, content []byte) error {
 	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
 	if err == nil {
-		_, err = f.Write(r.encode())
+		_, err = f.Write(content)
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err == nil {

@@ -39,7 +39,7 @@ func (s Seed) Plant(fs vfs.FS, statePath, formerPath string, id uint64, covers b
 	switch former, err := readState(fs, formerPath); {
 	case errors.Is(err, iofs.ErrNotExist):
 	case err != nil:
-		return fmt.Errorf("read the former vote; without it, run `metaq cluster rejoin` on the data folder: %w", err)
+		return fmt.Errorf("read the former vote: %w", err)
 	case former.term >= term:
 		term, vote = former.term, former.vote
 	}

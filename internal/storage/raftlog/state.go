@@ -31,7 +31,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ErrState marks a state file that does not say what this replica has voted: going on could vote twice in a term, and so lose messages. The only replica
-// has nobody to vote with, and makes the file anew.
+// has nobody to vote with, and makes the file anew; others need [RestoreVote].
 var ErrState = errors.New("no valid term and vote")
 
 // state is the durable term and vote of a node.
@@ -136,8 +136,7 @@ func (s *state) follow(newest uint64, alone bool, log *slog.Logger) error {
 		why = fmt.Sprintf("it is missing or old: it says term %d, the log has entries of term %d", s.term, newest)
 	}
 	if !alone {
-		return fmt.Errorf("read raft state %s: %w: %s. The log is whole; restore the file from a backup of the last stop, "+
-			"or run `metaq cluster rejoin` on the data folder to get a new copy from the other nodes", s.path, ErrState, why)
+		return fmt.Errorf("read raft state %s: %w: %s", s.path, ErrState, why)
 	}
 	s.term, s.vote = max(newest, s.term), 0
 	if err := s.save(s.term, 0); err != nil && !errors.Is(err, syscall.EROFS) { // the next term is saved before anything is written
@@ -158,21 +157,25 @@ func (s *state) save(term, vote uint64) error {
 		_ = s.file.Close() // it was only read
 		s.file, s.reopen = f, nil
 	}
-	var b [slotSize]byte
 	seq := s.sequence + 1
-	binary.BigEndian.PutUint32(b[:], stateMagic)
-	binary.BigEndian.PutUint64(b[4:], seq)
-	binary.BigEndian.PutUint64(b[12:], term)
-	binary.BigEndian.PutUint64(b[20:], vote)
-	binary.BigEndian.PutUint32(b[28:], crc32.Checksum(b[:28], castagnoli))
-	if _, err := s.file.WriteAt(b[:], int64(seq%2)*slotSpacing); err != nil {
+	if _, err := s.file.WriteAt(encodeSlot(seq, term, vote), int64(seq%2)*slotSpacing); err != nil {
 		return fmt.Errorf("write raft state %s: %w", s.path, err)
 	}
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync raft state %s: %w", s.path, err)
 	}
 	s.sequence, s.term, s.vote = seq, term, vote
+	// Without this copy, damage in the newer slot would bring back an earlier vote. The copy needs no sync, and the next save replaces it.
+	_, _ = s.file.WriteAt(encodeSlot(seq, term, vote), int64((seq+1)%2)*slotSpacing)
 	return nil
+}
+
+func encodeSlot(sequence, term, vote uint64) []byte {
+	b := binary.BigEndian.AppendUint32(make([]byte, 0, slotSize), stateMagic)
+	for _, v := range []uint64{sequence, term, vote} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
 func (s *state) close() error { return s.file.Close() }

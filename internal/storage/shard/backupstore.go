@@ -73,8 +73,12 @@ func (s *Shard) openBackupStore() (*kv.Store, error) {
 	dir := s.opts.FS.PathJoin(s.opts.Dir, backupStoreDir)
 	m, err := kv.Open(s.opts.FS, dir, s.opts.Log)
 	if errors.Is(err, kv.ErrDamaged) {
+		cause := err
 		if err = s.opts.FS.RemoveAll(dir); err == nil {
 			m, err = kv.Open(s.opts.FS, dir, s.opts.Log)
+		}
+		if err == nil {
+			s.repaired(Repair{Part: PartViews, Cause: cause.Error()})
 		}
 	}
 	if err != nil {

@@ -217,6 +217,7 @@ func (s *Shard) dropSome(keep bool) (more bool, err error) {
 		return false, nil
 	}
 	s.updateBackupStore(before)
+	s.recordStart(before)
 	dropped := 0
 	for _, next := range n.starts[1:] {
 		if next > before || !s.untaken(next, at) {

@@ -33,9 +33,10 @@ type Copy struct {
 	// Has is the part of the log that earlier attempts have left, for [Shard.WriteSnapshot].
 	Has commitlog.Span
 
-	opts Options
-	dir  string
-	log  commitlog.Importer
+	opts  Options
+	dir   string
+	log   commitlog.Importer
+	bytes int64 // of the log, once that is complete
 }
 
 // OpenCopy begins an attempt. The shard's folder must be missing or empty.
@@ -80,6 +81,7 @@ func (c *Copy) Receive(r io.Reader) error {
 	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
 		return err
 	}
+	c.bytes = sizeOf(fs, c.log.Dir)
 	old := c.opts.Dir + oldSuffix
 	return seed.Plant(fs, fs.PathJoin(c.dir, stateName), fs.PathJoin(old, stateName), c.opts.ID, endedBy(fs, old, end))
 }
@@ -91,7 +93,10 @@ func (c *Copy) Install() error {
 	if err := renameFolder(fs, c.dir, dir); err != nil {
 		return err
 	}
-	_ = fs.RemoveAll(dir + oldSuffix) // beside the shard's folder it means nothing
+	if cause := Damage(c.opts); cause != nil {
+		c.opts.Repaired(Repair{Part: PartReplica, Bytes: c.bytes, Cause: cause.Error()})
+	}
+	_ = errors.Join(fs.RemoveAll(dir+oldSuffix), DeleteDamaged(c.opts)) // beside the shard's folder they mean nothing
 	return nil
 }
 
@@ -123,10 +128,7 @@ func Discard(o Options) error {
 
 // recordEnd stores the position at which a discarded log ended. If that file is lost, the new copy merely starts in doubt.
 func recordEnd(fs vfs.FS, old string, end message.Position) {
-	if f, err := fs.Create(fs.PathJoin(old, endName), vfs.WriteCategoryUnspecified); err == nil {
-		fmt.Fprintf(f, "%d.", int64(end))
-		_ = errors.Join(f.Sync(), f.Close(), syncFolder(fs, old))
-	}
+	_ = errors.Join(writeFile(fs, fs.PathJoin(old, endName), fmt.Appendf(nil, "%d.", int64(end))), syncFolder(fs, old))
 }
 
 // endedBy says that a discarded log is known to have had nothing behind a position.
@@ -206,14 +208,15 @@ func Secede(o Options, voters ...uint64) error {
 // deletes the remains of incomplete snapshots.
 func Abandon(o Options, number int) (folder string, err error) {
 	o.ensureDefaults()
-	switch _, err := o.FS.Stat(o.Dir); {
-	case err == nil:
+	for _, dir := range []string{o.Dir, o.Dir + damagedSuffix} {
+		if _, err := o.FS.Stat(dir); errors.Is(err, iofs.ErrNotExist) {
+			continue
+		}
 		folder = fmt.Sprintf("%s+abandoned-%d", o.Dir, number)
-		if err := o.FS.Rename(o.Dir, folder); err != nil {
+		if err := o.FS.Rename(dir, folder); err != nil {
 			return "", err
 		}
-	case !errors.Is(err, iofs.ErrNotExist):
-		return "", err
+		break
 	}
 	return folder, errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
 }
@@ -242,5 +245,5 @@ func keepOnly(fs vfs.FS, dir, prefix string) error {
 // Erase deletes all files of a closed replica, with its votes. It is for a shard that no longer exists.
 func Erase(o Options) error {
 	o.ensureDefaults()
-	return errors.Join(o.FS.RemoveAll(o.Dir), o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
+	return errors.Join(o.FS.RemoveAll(o.Dir), o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), DeleteDamaged(o), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
 }

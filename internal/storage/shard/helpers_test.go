@@ -78,21 +78,23 @@ func (r *replica) views() []shard.View {
 }
 
 type setup struct {
-	fs         vfs.FS
-	id         uint64
-	voters     []uint64
-	durability shard.Durability
-	slow       time.Duration // shard.Options.SlowSync; an hour
-	segment    int64
-	ring       int // 1 MiB
-	cache      *commitlog.Cache
-	checkpoint int64
-	log        io.Writer
-	keys       bool // messages are found by their keys
-	running    bool // by its own goroutines
-	election   int  // shard.Options.ElectionTicks
-	send       func(raftlog.Message)
-	now        func() int64
+	fs          vfs.FS
+	id          uint64
+	voters      []uint64
+	durability  shard.Durability
+	slow        time.Duration // shard.Options.SlowSync; an hour
+	segment     int64
+	ring        int // 1 MiB
+	cache       *commitlog.Cache
+	checkpoint  int64
+	log         io.Writer
+	keys        bool // messages are found by their keys
+	running     bool // by its own goroutines
+	election    int  // shard.Options.ElectionTicks
+	send        func(raftlog.Message)
+	now         func() int64
+	repaired    func(shard.Repair)
+	established bool
 }
 
 var logTo io.Writer = io.Discard
@@ -112,7 +114,7 @@ func (s setup) open() (*replica, error) {
 		Cache: s.cache, CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(),
 		Manual: !s.running, ElectionTicks: s.election, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
 		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(cmp.Or(s.log, logTo), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Failed: func(err error) { r.failed = err },
+		Failed: func(err error) { r.failed = err }, Repaired: s.repaired, Established: s.established,
 	}
 	if s.keys {
 		r.keys = key.New(o.Log)

@@ -52,7 +52,7 @@ func (s *Shard) rebuildViews(why error) (rec commitlog.Recovery, err error) {
 		return r.restoreReplica(why)
 	}
 	if !s.alone() { // entries are folded as the others say that they count
-		if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err == nil {
+		if err = s.openStore(); err == nil {
 			err = s.loadAll()
 		}
 		if err != nil {
@@ -61,7 +61,7 @@ func (s *Shard) rebuildViews(why error) (rec commitlog.Recovery, err error) {
 		return s.openNode(kv.Applied{}, s.apply)
 	}
 	remembered := from > 0 || errors.Is(why, errForeignStore)
-	if err = r.make(remembered); remembered && isDamage(err) {
+	if err = r.make(remembered); remembered && needsRefold(err) {
 		if from > 0 && errors.Is(err, syscall.EIO) {
 			return rec, s.unreadable(backupStoreDir, err)
 		}
@@ -102,7 +102,7 @@ func (r *refold) quarantineStore(worthless bool) error {
 		return nil
 	}
 	quarantined := dir + ".damaged"
-	if total, free := s.DiskSize(); !worthless && (total == 0 || free > 2*s.sizeOf(dir)) {
+	if total, free := s.DiskSize(); !worthless && (total == 0 || free > 2*sizeOf(fs, dir)) {
 		if err := fs.RemoveAll(quarantined); err != nil {
 			return fmt.Errorf("remove an older copy of damaged views: %w", err)
 		}
@@ -115,20 +115,6 @@ func (r *refold) quarantineStore(worthless bool) error {
 		return fmt.Errorf("remove damaged views: %w", err)
 	}
 	return makeFolder(fs, dir)
-}
-
-// sizeOf is about how many bytes the files of a store have.
-func (s *Shard) sizeOf(dir string) (n int64) {
-	fs := s.opts.FS
-	for _, d := range []string{dir, fs.PathJoin(dir, "files")} {
-		names, _ := fs.List(d)
-		for _, name := range names {
-			if info, err := fs.Stat(fs.PathJoin(d, name)); err == nil && !info.IsDir() {
-				n += info.Size()
-			}
-		}
-	}
-	return n
 }
 
 // make makes the new store, with what is remembered, and has the views load it.
@@ -158,8 +144,8 @@ func (r *refold) make(remembered bool) (err error) {
 var errNewStore = errors.New("an empty view store cannot be written")
 
 // createStore makes an empty view store that is marked as unfinished.
-func (s *Shard) createStore() (err error) {
-	if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err != nil {
+func (s *Shard) createStore() error {
+	if err := s.openStore(); err != nil {
 		return err
 	}
 	b := s.store.NewBatch()
@@ -296,7 +282,7 @@ func (r *refold) base() (at kv.Applied, err error) {
 	case err != nil && !errors.Is(err, errFound):
 		return at, fmt.Errorf("look for the first entry of the log: %w", err)
 	case err == nil && r.from > 0: // it has none
-		return at, fmt.Errorf("the log begins at position %d and has no entry from there on: put back a copy of the whole folder", r.from)
+		return at, &commitlog.CorruptError{File: r.s.logDir(), Position: r.from, Why: "the log has no entry from there on: put back a copy of the whole folder"}
 	}
 	return at, nil
 }

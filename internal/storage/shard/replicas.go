@@ -35,6 +35,7 @@ func (s *Shard) Tick() {
 	}
 	if !s.alone() {
 		s.announceStatus()
+		s.tickExtent()
 	}
 }
 

@@ -10,10 +10,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ErrNeedsSnapshot means that a replica cannot rebuild its views from its own files. Its log and its votes are unchanged.
-var ErrNeedsSnapshot = errors.New("the views cannot be rebuilt, because retention has deleted the start of the log and memory/ does not cover that part. " +
-	"The shard has to be copied from another node")
-
 // restoreReplica rebuilds the views of a replica whose oldest segments are deleted, and recovers the log.
 //
 // The backup store was taken at a checkpoint, so all entries before its position are committed. They are folded here; Raft applies the
@@ -22,19 +18,19 @@ var ErrNeedsSnapshot = errors.New("the views cannot be rebuilt, because retentio
 func (r *refold) restoreReplica(why error) (rec commitlog.Recovery, err error) {
 	s := r.s
 	switch err := r.make(true); {
-	case isDamage(err):
-		return rec, fmt.Errorf("%w (%w; %w)", ErrNeedsSnapshot, why, err)
+	case needsRefold(err):
+		return rec, fmt.Errorf("%w: %w; its backup in memory/ is damaged too: %w", ErrNeedsSnapshot, why, err)
 	case err != nil:
 		return rec, fmt.Errorf("make the views anew: %w", err)
 	case r.hasUncoveredEntries() || r.kept < r.from:
-		return rec, fmt.Errorf("%w (%w)", ErrNeedsSnapshot, why)
+		return rec, fmt.Errorf("%w: %w; retention has deleted the start of the log, and memory/ does not cover that part", ErrNeedsSnapshot, why)
 	}
 	at, err := r.foldCommitted()
 	if err != nil {
 		return rec, fmt.Errorf("make the views anew: %w", err)
 	}
 	if at.Position != r.until {
-		return rec, fmt.Errorf("%w (%w; the log is damaged at position %d)", ErrNeedsSnapshot, why, at.Position)
+		return rec, fmt.Errorf("%w: %w; the log is damaged too, at position %d", ErrNeedsSnapshot, why, at.Position)
 	}
 	if err := r.end(); err != nil {
 		return rec, err
@@ -52,7 +48,7 @@ func (r *refold) foldCommitted() (kv.Applied, error) {
 	s.applied.Store(int64(at.Position))
 	s.checkpoint.index, s.checkpoint.term = at.Index, at.Term
 	err = commitlog.Walk(s.logDir(), s.opts.FS, r.from, func(_ string, f commitlog.Frame) error {
-		if f.Position >= r.until || f.Index != at.Index+1 {
+		if f.Position >= r.until || f.Index != at.Index+1 || at.Position == r.from && f.Position != r.from { // Walk skips damage
 			return errFound
 		}
 		f.Seen = s.look(&f)

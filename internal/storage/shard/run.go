@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
 // Run drives the shard's clock until ctx ends: raft ticks, interval syncs, evictions and checkpoints by time.
@@ -27,6 +28,8 @@ func (s *Shard) Run(ctx context.Context) error {
 	defer tick.Stop()
 	last := s.opts.Now()
 	hung := false
+	var health commitlog.Health
+	defer func() { s.reportLogRepairs(health) }()
 	for {
 		select {
 		case err := <-syncing:
@@ -39,6 +42,7 @@ func (s *Shard) Run(ctx context.Context) error {
 				hung = err != nil
 				s.logHang(err)
 			}
+			health = s.reportLogRepairs(health)
 			if s.opts.Durability == Async && !s.marked.Load() {
 				s.do(s.markAhead)
 			}

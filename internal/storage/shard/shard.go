@@ -3,15 +3,12 @@ package shard
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -19,132 +16,6 @@ import (
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/message"
 )
-
-// Durability is the guarantee that an acknowledged write has.
-type Durability byte
-
-const (
-	// Sync: a majority of the replicas has it on its disk.
-	Sync Durability = iota
-	// Async: a majority has it in its page cache; a sync follows within SyncInterval.
-	Async
-)
-
-// Packing selects the records that may be packed, see package packed.
-type Packing byte
-
-const (
-	// PackNone keeps all records in the classic encoding.
-	PackNone Packing = iota
-	// PackBatches packs only the members of batches. Senders of single messages mostly have consumers that need the classic encoding, and
-	// expanding a record takes longer than writing it unpacked to one disk.
-	PackBatches
-	// PackAll also packs single messages that share an entry.
-	PackAll
-)
-
-// Options configure a shard. Zero values mean defaults.
-type Options struct {
-	FS  vfs.FS // the real one
-	Dir string // log/, views/ and raft are made in it
-
-	ID     uint64   // of this replica; 1
-	Voters []uint64 // the founders, also on replicas that join later; just this one
-	// Founder, Refounded and NameReused are as in [raftlog.Options].
-	Founder, Refounded, NameReused bool
-
-	Durability   Durability
-	SyncInterval time.Duration // of Async; 200 ms
-
-	SegmentBytes int64 // 1 GiB
-	RingBytes    int   // 64 MiB
-	// Cache and Pacer are as in [commitlog.Options].
-	Cache *commitlog.Cache
-	Pacer *pagecache.Pacer
-
-	CheckpointBytes    int64         // of log between two checkpoints; 64 MiB
-	CheckpointInterval time.Duration // when something changed; 30 s
-	// CheckRate is how many bytes of the log are read a second to find those that the disk has changed; 0: none.
-	CheckRate int64
-	// Paused, if set, reports whether background work is to wait.
-	Paused func() bool
-	// SlowSync is how long a sync may take on average inside an event loop; 1 ms.
-	SlowSync time.Duration
-
-	// Queues is the view that messages are indexed by; Views are the others, in the order of folding.
-	Queues QueueView
-	Views  []View
-	// Keys is the view that messages are found by their keys in, or nil; it is folded after the others.
-	Keys KeyIndex
-
-	// Folded is called after entries were folded, outside the state lock, by the log writer; it must not block.
-	Folded func()
-	// Failed is called with the first error that stops the shard. It must not block.
-	Failed func(error)
-	// Send gives messages for other replicas to the network, from any goroutine; it must not block or call the shard. Nil: there are none.
-	Send func(raftlog.Message)
-	// Raise, if set, records in the data folder that the log needs a format version. It is called before a command of that format is
-	// folded.
-	Raise func(format int) error
-	// Packing, if set, says which records of new entries may be packed. The data folder has their format then.
-	Packing func() Packing
-	// Boot is as in [raftlog.Options]; on the machine's disk, the kernel tells it.
-	Boot string
-	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.
-	Manual bool
-	// ExternalClock leaves raft's clock to the caller, who calls Tick each TickTime. Run does the rest.
-	ExternalClock bool
-	// ElectionTicks is the shortest election timeout; 10. With Manual, 0 means that there is none, nor pre-vote and check-quorum.
-	ElectionTicks int
-	// Now is the clock, in ms.
-	Now func() int64
-	Log *slog.Logger
-}
-
-func (o *Options) ensureDefaults() {
-	if o.FS == nil {
-		o.FS = vfs.Default
-	}
-	if o.ID == 0 {
-		o.ID = 1
-	}
-	if len(o.Voters) == 0 {
-		o.Voters = []uint64{o.ID}
-	}
-	if o.SyncInterval == 0 {
-		o.SyncInterval = 200 * time.Millisecond
-	}
-	if o.CheckpointBytes == 0 {
-		o.CheckpointBytes = 64 << 20
-	}
-	if o.CheckpointInterval == 0 {
-		o.CheckpointInterval = 30 * time.Second
-	}
-	if o.SlowSync == 0 {
-		o.SlowSync = time.Millisecond
-	}
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = 1 << 30
-	}
-	if o.RingBytes == 0 {
-		o.RingBytes = 64 << 20
-	}
-	if o.Now == nil {
-		o.Now = func() int64 { return time.Now().UnixMilli() }
-	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if o.Packing == nil {
-		o.Packing = func() Packing { return PackNone }
-	}
-	if o.Folded == nil {
-		o.Folded = func() {}
-	}
-	if o.Failed == nil {
-		o.Failed = func(error) {}
-	}
-}
 
 // Stats are the shard's counters.
 type Stats struct {
@@ -191,6 +62,7 @@ type Shard struct {
 	watch  watch       // detects that the log writer is stuck
 	syncs  hangTracker // of all kinds
 	events events
+	extent extent
 
 	tailWake  chan struct{} // wakes the tail's goroutine
 	submitted chan struct{} // see overlap.go
@@ -227,6 +99,9 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	rec, err := s.open()
 	if errors.Is(err, syscall.EROFS) {
 		err = fmt.Errorf("it has to be made or mended, but its file system is read-only; nothing was changed: make it writable (mount -o remount,rw), then start again: %w", err)
+	}
+	if err != nil && !s.alone() {
+		err = classifyOpenError(err)
 	}
 	if err != nil {
 		return nil, rec, errors.Join(fmt.Errorf("open shard %s: %w", o.Dir, err), s.closeParts())
@@ -290,7 +165,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	}
 	s.log, err = commitlog.Open(commitlog.Options{
 		FS: fs, Dir: fs.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes,
-		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Cache: o.Cache, Pacer: o.Pacer, Log: o.Log,
+		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), KnownSize: o.Established, Cache: o.Cache, Pacer: o.Pacer, Log: o.Log,
 	})
 	if err != nil {
 		return rec, err
@@ -306,6 +181,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 		}
 		return rec, s.lead()
 	}
+	s.openExtent()
 	return rec, nil
 }
 
@@ -316,7 +192,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	s.checkpoint.started = at.Position
 	s.applied.Store(int64(at.Position))
 	ro := raftlog.Options{
-		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Refounded: o.Refounded, NameReused: o.NameReused,
+		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Refounded: o.Refounded, NameReused: o.NameReused, Established: o.Established,
 		Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
 		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks, RequestedSync: s.syncInline,
@@ -324,6 +200,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline
 	}
+	ro.Reached, _ = s.recordedPosition(atEnd)
 	ro.Boot = o.Boot
 	if o.Boot == "" && o.FS == vfs.Default && !s.alone() {
 		ro.Boot = bootOf(o.Dir)
@@ -428,6 +305,9 @@ func (s *Shard) closeParts() error {
 	}
 	if s.store != nil {
 		errs = append(errs, s.store.Close())
+	}
+	if s.extent.file != nil {
+		errs = append(errs, s.extent.file.Close())
 	}
 	if s.log != nil {
 		errs = append(errs, s.log.Close())

@@ -89,7 +89,6 @@ func TestOneOfSeveralReplicasNeedsItsVote(t *testing.T) {
 		_, err := set.open()
 		require.ErrorIs(t, err, raftlog.ErrState)
 		require.ErrorContains(t, err, "it is damaged")
-		require.ErrorContains(t, err, "metaq cluster rejoin")
 	}
 	require.NoError(t, fs.Remove("shard/raft"))
 	_, err := set.open()

@@ -25,6 +25,9 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 		err = s.reachesLog()
 	}
 	if err == nil {
+		if err := s.checkStart(); err != nil {
+			return rec, err
+		}
 		at := s.store.Applied()
 		rec, err = s.openNode(at, s.apply)
 		if errors.Is(err, kv.ErrDamaged) {
@@ -35,13 +38,26 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 		}
 		s.updateBackupStore(s.log.Start()) // nothing knows offsets better than this store; if it fails, an older copy is there
 	}
-	if !isDamage(err) {
+	if !needsRefold(err) {
 		return rec, err
 	}
 	if s.alone() && errors.Is(err, syscall.EIO) && !s.backupStoreIsComplete() {
 		return rec, s.unreadable(viewsName, err)
 	}
-	return s.rebuildViews(err)
+	why := err
+	if rec, err = s.rebuildViews(why); err == nil && s.rebuiltWhole(why) {
+		s.repaired(Repair{Part: PartViews, Cause: why.Error()})
+	}
+	return rec, err
+}
+
+// rebuiltWhole reports whether a rebuild was due to damage, and has lost nothing. Views are also missing after a crash before the first
+// checkpoint, and a single server goes on with what is left.
+func (s *Shard) rebuiltWhole(why error) bool {
+	if errors.Is(why, errForeignStore) {
+		return !s.alone() && s.log.Start() > 0
+	}
+	return !s.alone() || s.backupStoreIsComplete()
 }
 
 // unreadable is the error of a single server that would lose state by doing without one of its stores. The disk's error may pass.
@@ -66,9 +82,16 @@ func (s *Shard) distrust(why error) error {
 	return errors.Join(fmt.Errorf("%w: %w", ErrReopen, why), err)
 }
 
+func (s *Shard) openStore() (err error) {
+	if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err == nil && !s.alone() {
+		s.store.DistrustUnreadable()
+	}
+	return err
+}
+
 // loadViews opens the store and has the views read it.
-func (s *Shard) loadViews() (err error) {
-	if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err != nil {
+func (s *Shard) loadViews() error {
+	if err := s.openStore(); err != nil {
 		return err
 	}
 	switch unfinished, err := s.store.Unfinished(); {
@@ -143,9 +166,9 @@ func (s *Shard) explainShort(at kv.Applied, err error) error {
 
 func (s *Shard) logDir() string { return s.opts.FS.PathJoin(s.opts.Dir, "log") }
 
-// isDamage reports whether an error is one that folding the views again mends. One that passes, or that an administrator has to see to, is
+// needsRefold reports whether an error is one that folding the views again mends. One that passes, or that an administrator has to see to, is
 // not.
-func isDamage(err error) bool {
+func needsRefold(err error) bool {
 	if errors.Is(err, errNewStore) {
 		return false
 	}

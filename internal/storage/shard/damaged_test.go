@@ -1,0 +1,147 @@
+package shard_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
+)
+
+// secondOfThree opens a replica of [calmWorld] without a network.
+func secondOfThree(w *world, fs vfs.FS) setup {
+	return setup{fs: fs, id: 2, voters: []uint64{1, 2, 3}, segment: w.segment, keys: true, established: true, send: func(raftlog.Message) {}}
+}
+
+func segmentPaths(t *testing.T, fs vfs.FS) (paths []string) {
+	names, err := fs.List("shard/log")
+	require.NoError(t, err)
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		if path := "shard/log/" + name; strings.HasSuffix(name, ".log") && len(readAll(t, fs, path)) > 0 {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func TestADamagedReplicaSaysWhatItNeeds(t *testing.T) {
+	w, _ := trimmedFollower(t)
+	whole := w.nodes[2].fs
+	segments := segmentPaths(t, whole)
+	require.Greater(t, len(segments), 2)
+	remove := func(paths ...string) func(vfs.FS) {
+		return func(fs vfs.FS) {
+			for _, path := range paths {
+				require.NoError(t, fs.RemoveAll(path))
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		damage func(vfs.FS)
+		needs  error
+	}{
+		"nothing":         {func(vfs.FS) {}, nil},
+		"the extent":      {func(fs vfs.FS) { writeAll(t, fs, "shard/extent", []byte(strings.Repeat("x", 600))) }, nil},
+		"the first part":  {remove(segments[0]), shard.ErrNeedsSnapshot},
+		"a middle part":   {remove(segments[1]), shard.ErrNeedsSnapshot},
+		"the last part":   {remove(segments[len(segments)-1]), shard.ErrNeedsSnapshot},
+		"the whole log":   {remove("shard/log"), shard.ErrNeedsSnapshot},
+		"all files":       {remove("shard"), shard.ErrNeedsSnapshot},
+		"no members":      {remove("shard/raft.members"), shard.ErrNeedsSnapshot},
+		"damaged members": {func(fs vfs.FS) { writeAll(t, fs, "shard/raft.members", nil) }, shard.ErrNeedsSnapshot},
+		"no vote":         {remove("shard/raft"), shard.ErrNeedsVote},
+		"an empty vote":   {func(fs vfs.FS) { writeAll(t, fs, "shard/raft", nil) }, shard.ErrNeedsVote},
+		"the views and the first entry": {func(fs vfs.FS) {
+			damageTables(t, fs, "shard/views", 0)
+			writeAll(t, fs, segments[0], append(make([]byte, 100), readAll(t, fs, segments[0])[100:]...))
+		}, shard.ErrNeedsSnapshot},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := whole.CrashClone(vfs.CrashCloneCfg{})
+			c.damage(fs)
+			for range 2 { // a failed start hides nothing from the next one
+				r, err := secondOfThree(w, fs).open()
+				require.ErrorIs(t, err, c.needs)
+				if err == nil {
+					require.False(t, r.Status().InDoubt)
+					require.NoError(t, r.Close())
+				}
+			}
+		})
+	}
+}
+
+func TestAReplicaThatHasLostItsLastEntriesIsInDoubt(t *testing.T) {
+	w, leader := calmWorld(t)
+	follower := w.nodes[2]
+	end := follower.r.Log().Tail()
+	leader.begin()
+	w.drain()
+	leader.Tick()
+	w.drain()
+	follower.r.Tick()
+	require.Greater(t, follower.r.Applied(), end)
+	fs := follower.fs.CrashClone(vfs.CrashCloneCfg{})
+	writeAll(t, fs, "shard/extent", readAll(t, follower.fs, "shard/extent")) // the page cache has survived
+	segment := segmentPaths(t, fs)[0]
+	writeAll(t, fs, segment, readAll(t, fs, segment)[:end])
+
+	var repairs []shard.Repair
+	set := secondOfThree(w, fs)
+	set.repaired = func(r shard.Repair) { repairs = append(repairs, r) }
+	for range 2 {
+		r := mustOpen(t, set)
+		require.True(t, r.Status().InDoubt)
+		require.NoError(t, r.Close())
+	}
+	require.Len(t, repairs, 1)
+	require.EqualValues(t, follower.r.Applied()-end, repairs[0].Bytes)
+}
+
+func TestSettingAReplicaAsideKeepsItsVoteAndItsLog(t *testing.T) {
+	w, leader := trimmedFollower(t)
+	cause := errors.New("a test")
+	for steps, done := 0, false; !done; steps++ {
+		disk, left := w.nodes[2].fs.CrashClone(vfs.CrashCloneCfg{}), steps
+		failing := errorfs.Wrap(disk, errorfs.InjectorFunc(func(errorfs.Op) error {
+			if left--; left < 0 {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		done = shard.SetAside(shard.Options{FS: failing, Dir: "shard"}, cause) == nil
+		var repairs []shard.Repair
+		o := shard.Options{FS: disk.CrashClone(vfs.CrashCloneCfg{}), Dir: "shard", ID: 2, SegmentBytes: w.segment, Repaired: func(r shard.Repair) { repairs = append(repairs, r) }}
+		require.True(t, shard.HasVote(o), "a power cut after %d steps", steps)
+		if !shard.Discarded(o) {
+			require.False(t, done)
+			require.NotEmpty(t, segmentPaths(t, o.FS))
+			continue
+		}
+		require.Equal(t, cause, shard.Damage(o))
+		names, err := o.FS.List("shard+damaged/log")
+		require.NoError(t, err)
+		require.NotEmpty(t, names)
+
+		var snapshot strings.Builder
+		c, err := shard.OpenCopy(o)
+		require.NoError(t, err)
+		require.NoError(t, leader.WriteSnapshot(t.Context(), &snapshot, c.Has))
+		require.NoError(t, errors.Join(c.Receive(strings.NewReader(snapshot.String())), c.Install(), c.Close()))
+		require.Len(t, repairs, 1)
+		require.Equal(t, shard.PartReplica, repairs[0].Part)
+		names, err = o.FS.List("")
+		require.NoError(t, err)
+		require.Equal(t, []string{"shard"}, names)
+		r := mustOpen(t, secondOfThree(w, o.FS))
+		require.True(t, r.Status().InDoubt)
+		require.NoError(t, r.Close())
+	}
+}
