@@ -24,7 +24,7 @@ const maxCopyPause = 5 * time.Second
 
 // Copy returns when the shard can be opened: a node that comes after the founders, or was stranded, first gets a snapshot. It follows [Node.Form].
 func (n *Node) Copy(ctx context.Context, o shard.Options) error {
-	if !shard.Discarded(o) && (n.opts.HasData || slices.Contains(o.Voters, o.ID)) {
+	if !shard.Discarded(o) && (n.opts.HasData || o.Established || slices.Contains(o.Voters, o.ID)) {
 		return nil
 	}
 	return n.control.Copy(ctx, o)
@@ -34,10 +34,19 @@ func (n *Node) Copy(ctx context.Context, o shard.Options) error {
 func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
 	n := r.node
 	defer r.recordCopied(0)
+	if cause := shard.Damage(o); cause != nil {
+		n.RecordFailure(r.name, cause)
+	}
 	for wait := retryPause; ; wait = min(2*wait, maxCopyPause) {
 		err := r.copyOnce(ctx, o)
 		if err == nil || errors.Is(err, ErrFenced) {
 			return err
+		}
+		switch {
+		case errors.Is(err, shard.ErrNeedsVote):
+			err = cmp.Or(n.Mend(ctx, r.name, o, err), err)
+		case commitlog.Temporary(err):
+			err = errors.Join(err, shard.DeleteDamaged(o))
 		}
 		n.opts.Throttled.Warn("the shard is not copied yet; it is tried again", "shard", r.name, "error", err)
 		if !period.Sleep(ctx, wait) {
@@ -84,7 +93,7 @@ func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 			return err
 		}
 		if errors.As(err, new(*commitlog.CorruptError)) {
-			n.opts.Throttled.Error("the log of another node is damaged, and is not copied: replace that node once another has the shard",
+			n.opts.Throttled.Error("the log of another node is damaged, and is not copied: the copy goes on from a third replica, or after that node's repair",
 				"shard", r.name, "node", s.Self.Address, "error", err)
 		}
 		errs = append(errs, fmt.Errorf("from %s: %w", s.Self.Address, err))

@@ -42,8 +42,8 @@ func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 		if err := n.commit(func(r *noderecord.Record) { r.Self.ID = cmp.Or(r.Self.ID, 1+mathrand.Uint64N(maxID)) }); err != nil {
 			return noderecord.Record{}, err
 		}
-	case r.Opened && !n.opts.HasData:
-		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or run `metaq cluster rejoin` on the folder to get a new copy")
+	case r.Opened && !n.opts.HasData && !n.confirmsSettings(ctx): // otherwise the shard is copied
+		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start the other nodes, which then provide a new copy")
 	case !n.usesDiscovery() && !slices.Contains(n.opts.Join, r.Self.Address):
 		return noderecord.Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or run `metaq cluster rejoin` on the folder to join at a new address", r.Self.Address)
 	}
@@ -58,6 +58,11 @@ func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 			return noderecord.Record{}, context.Cause(ctx)
 		}
 	}
+}
+
+// confirmsSettings reports whether another node of the cluster runs with this node's shared settings, such as the name of the control shard.
+func (n *Node) confirmsSettings(ctx context.Context) bool {
+	return slices.ContainsFunc(n.survey(ctx, n.allAddresses()...), func(s surveyResult) bool { return n.obstacle(&s) == nil })
 }
 
 func copyError(address string) error {

@@ -148,7 +148,7 @@ func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
 		"are the same node":      func(s, _ *site) { s.start(Options{}, s, s) },
 		"is another process":     func(s, _ *site) { s.start(copied, a, b, s) },
 		"--join does not name":   func(s, _ *site) { s.start(copied, a, c, s) },
-		"holds no such shard":    func(s, _ *site) { s.start(Options{Record: copied.Record}, a, b, c) },
+		"holds no such shard":    func(s, _ *site) { s.start(Options{Record: copied.Record, Shared: Shared{"shard": "other"}}, a, b, c) },
 		"id cannot be used twice": func(s, _ *site) {
 			s.start(Options{Record: noderecord.Record{Self: noderecord.Member{ID: b.Self().ID}}}, a, s)
 		},
@@ -213,9 +213,12 @@ func TestANodeWithAnOldLayoutReportsAllShards(t *testing.T) {
 
 func TestADamagedReplicaWithoutALeaderIsKeptForAnotherAttempt(t *testing.T) {
 	a, _, _ := three(t)
-	discarded, err := a.DiscardDamaged(t.Context(), "", shard.Options{}, shard.ErrNeedsSnapshot)
-	require.NoError(t, err)
-	require.False(t, discarded)
+	o := shard.Options{FS: vfs.NewMem(), Dir: "shard"}
+	require.NoError(t, shard.RestoreVote(o, 1, shard.ErrNeedsVote))
+	err := a.Mend(t.Context(), "", o, shard.ErrNeedsSnapshot)
+	require.ErrorIs(t, err, shard.ErrNeedsSnapshot)
+	require.ErrorContains(t, err, "waits until another node leads")
+	require.False(t, shard.Discarded(o))
 }
 
 func TestAClusterSurvivesNothingBeforeItsShardsAreFounded(t *testing.T) {

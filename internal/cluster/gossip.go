@@ -63,7 +63,7 @@ func (n *Node) publish() {
 	defer n.publishing.Unlock()
 	s := n.state()
 	s.Known, s.Join, s.Shared, s.Losses, s.Clock = nil, nil, nil, nil, time.Time{}
-	s.Takeovers = nil
+	s.Takeovers, s.Repairs = nil, nil
 	next := *n.published.Load()
 	if last := next.state; !reflect.DeepEqual(last, s) {
 		next = publication{state: s, previous: last, whole: encoded(s)}

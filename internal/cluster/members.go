@@ -79,7 +79,7 @@ func (n *Node) commit(change func(*noderecord.Record)) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	r.Known = n.record.Load().Known // with what was learnt meanwhile
+	r.Known, r.Repairs = n.record.Load().Known, n.record.Load().Repairs // with what was learnt meanwhile
 	n.record.Store(&r)
 	return nil
 }

@@ -160,6 +160,9 @@ func (n *Node) WaitReason() string {
 	if bytes := n.copied[n.control.name]; bytes > 0 {
 		return fmt.Sprintf("it copies shard %s, and has %.1f MiB of it", n.control.name, float64(bytes)/(1<<20))
 	}
+	if cause := n.failed[n.control.name]; cause != "" {
+		return cause
+	}
 	var problems []string
 	for _, address := range slices.Sorted(maps.Keys(n.problems)) {
 		problems = append(problems, address+": "+n.problems[address])

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -64,6 +65,7 @@ func (n *Node) statusOf(own *state, found map[uint64]surveyResult) health.Status
 	st.ActiveRegion, st.MaxShards = n.ActiveRegion(), n.maxShards()
 	st.JudgeSites(l, standbyLags(found))
 	st.Losses, st.Takeovers, st.Foreign = recentLosses(own.Losses, found, l), n.Takeovers(), found[own.Leader].Foreign
+	st.Repairs = recentRepairs(found)
 	if n.opts.Restored != nil {
 		st.Restored = n.opts.Restored().Recent()
 	}
@@ -118,9 +120,9 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sur
 		switch {
 		case !member:
 			s.err = errReplaced
-		case s.err != nil:
-		case s.Failed[name] != "":
+		case s.Failed[name] != "" && (s.err == nil || errors.Is(s.err, errStarting)):
 			node.Failed, s.err = true, fmt.Errorf("its replica has failed, and is opened again from time to time: %s", s.Failed[name])
+		case s.err != nil:
 		case r.Stopped != "":
 			s.err = fmt.Errorf("its replica is being closed: %s", r.Stopped)
 		case len(r.Voters) == 0:
@@ -129,7 +131,8 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sur
 			gap, trails := r.checkGap(leader), slices.Contains(leader.Trailing, id)
 			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || r.Full || gap != nil || trails, s.Version, furthest-r.Applied
 			node.Encrypted = s.encryptsAll()
-			s.err = cmp.Or(gap, r.checkDisk(), s.checkClock())
+			node.DamagedBytes, node.LostBytes = r.DamagedBytes, r.LostBytes
+			s.err = cmp.Or(gap, r.checkDisk(), r.checkDamage(), s.checkClock())
 		}
 		if s.err != nil {
 			node.Problem = s.err.Error()
@@ -139,6 +142,7 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sur
 	slices.SortStableFunc(st.Nodes, func(a, b health.NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
 	markBrokenLinks(st.Nodes, found)
 	st.Survives, _ = health.Tolerance(st.Nodes)
+	st.Survives = min(st.Survives, health.SpareCopies(st.Nodes))
 	if st.Leader == "" {
 		st.Survives = min(st.Survives, 0)
 	}

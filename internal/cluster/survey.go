@@ -83,6 +83,10 @@ type replicaState struct {
 	Voteless bool     `json:"voteless,omitempty"` // the layout keeps it as a learner
 	Stopped  string   `json:"stopped,omitempty"`  // why the shard takes no more entries; the replica is closed seconds later
 
+	// DamagedBytes are those of its log that are known to be damaged. LostBytes of them are on no replica, and the others wait for repair.
+	DamagedBytes int64 `json:"damagedBytes,omitempty"`
+	LostBytes    int64 `json:"lostBytes,omitempty"`
+
 	Pins []message.Position `json:"pins,omitempty"` // see [shard.Shard.SnapshotPins]
 }
 
@@ -117,6 +121,8 @@ func (r *Replica) state() (s replicaState) {
 		now := sh.Status()
 		s.Term, s.Leader, s.InDoubt, s.Applied, s.Full = now.Term, now.Leader, now.InDoubt, int64(sh.Applied()), sh.Full()
 		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
+		damage := sh.Log().Health()
+		s.DamagedBytes, s.LostBytes = damage.PendingBytes+damage.LostBytes, damage.LostBytes
 		s.Saved = sh.Log().SavedBytes()
 		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
@@ -245,6 +251,16 @@ func (n *Node) obstacle(s *surveyResult) error {
 func (s replicaState) checkDisk() error {
 	if s.Full {
 		return errors.New("its disk is full or read-only: make room, then it goes on by itself")
+	}
+	return nil
+}
+
+func (s replicaState) checkDamage() error {
+	switch {
+	case s.DamagedBytes > s.LostBytes:
+		return fmt.Errorf("%d damaged bytes of its log wait for an intact copy: start the nodes that are down, and check the disk", s.DamagedBytes-s.LostBytes)
+	case s.LostBytes > 0:
+		return fmt.Errorf("%d bytes of its log are damaged on all replicas, and the messages in them are lost: check the disks", s.LostBytes)
 	}
 	return nil
 }

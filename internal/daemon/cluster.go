@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +29,9 @@ const ShardsFormat = 5
 // clusterName is the name of the cluster file. No shard can have this name.
 const clusterName = "node+cluster"
 
+// clusterCopyName is a second copy of the cluster file, which is read if the first is damaged.
+const clusterCopyName = clusterName + ".copy"
+
 // The length of a cluster secret, in bytes.
 const minSecret, maxSecret = 16, 4096
 
@@ -37,23 +41,52 @@ var ErrClusterDamaged = errors.New("is damaged")
 // ReadCluster decodes what a data folder knows of its cluster into v, which stays as it is if there is nothing.
 func ReadCluster(disk vfs.FS, folder string, v any) error {
 	path := filepath.Join(folder, clusterName)
-	f, err := disk.Open(path)
+	b, err := readClusterFile(disk, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	if err == nil {
+		if err = json.Unmarshal(b, v); err != nil {
+			err = fmt.Errorf("%s %w: %w", path, ErrClusterDamaged, err)
+		}
+	}
+	if errors.Is(err, ErrClusterDamaged) {
+		return fmt.Errorf("%w. A server repairs it from %s at its start; if that is damaged too, run `metaq cluster rejoin` on the data folder", err, clusterCopyName)
+	}
+	return err
+}
+
+// readClusterFile returns the verified content of the cluster file or its copy.
+func readClusterFile(disk vfs.FS, path string) ([]byte, error) {
+	f, err := disk.Open(path)
 	var b []byte
 	if err == nil {
 		defer f.Close()
 		b, err = io.ReadAll(f)
 	}
 	if err != nil {
-		return fmt.Errorf("read cluster file: %w", err)
+		return nil, fmt.Errorf("read cluster file: %w", err)
 	}
 	if err = verifyChecksum(b); err == nil {
-		err = json.Unmarshal(b, v)
+		err = json.Unmarshal(b, new(map[string]any))
 	}
 	if err != nil {
-		return fmt.Errorf("%s %w: put it back from a backup, or run `metaq cluster rejoin` on the data folder to get a new copy from the other nodes: %w", path, ErrClusterDamaged, err)
+		return nil, fmt.Errorf("%s %w: %w", path, ErrClusterDamaged, err)
+	}
+	return b, nil
+}
+
+// RepairCluster replaces a damaged cluster file by its copy, and returns the damage if it has done so. Otherwise it brings the copy up to
+// date, which a crash or an older release may have left behind. [ReadCluster] reports the errors that matter.
+func RepairCluster(disk vfs.FS, folder string) (damage error) {
+	path, copyPath := filepath.Join(folder, clusterName), filepath.Join(folder, clusterCopyName)
+	own, err := readClusterFile(disk, path)
+	copied, copyErr := readClusterFile(disk, copyPath)
+	switch {
+	case errors.Is(err, ErrClusterDamaged) && copyErr == nil && replaceFile(disk, path, copied) == nil:
+		return err
+	case errors.Is(err, fs.ErrNotExist), err == nil && !bytes.Equal(own, copied) && replaceFile(disk, copyPath, own) != nil:
+		_ = disk.Remove(copyPath)
 	}
 	return nil
 }
@@ -64,8 +97,10 @@ func ReadClusterFile(folder string, v any) error { return ReadCluster(vfs.Defaul
 // WriteCluster replaces what ReadCluster reads.
 func WriteCluster(disk vfs.FS, folder string, v any) error {
 	b, err := json.Marshal(v)
-	if err == nil {
-		err = replaceFile(disk, filepath.Join(folder, clusterName), append(withChecksum(b), '\n'))
+	for _, name := range []string{clusterCopyName, clusterName} { // the copy is never behind
+		if err == nil {
+			err = replaceFile(disk, filepath.Join(folder, name), append(withChecksum(b), '\n'))
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("write cluster file: %w", err)

@@ -98,3 +98,28 @@ func TestAFlippedByteOfTheClusterFileIsNeverBelieved(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedClusterFileIsReplacedByItsCopy(t *testing.T) {
+	disk := vfs.NewMem()
+	read := func() (got map[string]any, err error) { err = ReadCluster(disk, "", &got); return got, err }
+	require.NoError(t, WriteCluster(disk, "", map[string]any{"cluster": "first"}))
+	require.NoError(t, RepairCluster(disk, ""))
+	require.NoError(t, replaceFile(disk, clusterName, []byte(`{"cluster":"of an older release"}`)))
+	require.NoError(t, RepairCluster(disk, ""))
+
+	require.NoError(t, replaceFile(disk, clusterName, nil))
+	require.ErrorIs(t, RepairCluster(disk, ""), ErrClusterDamaged)
+	got, err := read()
+	require.NoError(t, err)
+	require.Equal(t, "of an older release", got["cluster"], "the copy was brought up to date")
+
+	require.NoError(t, errors.Join(replaceFile(disk, clusterName, nil), replaceFile(disk, clusterCopyName, []byte("{"))))
+	require.NoError(t, RepairCluster(disk, ""))
+	_, err = read()
+	require.ErrorIs(t, err, ErrClusterDamaged)
+
+	require.NoError(t, errors.Join(disk.Remove(clusterName), RepairCluster(disk, "")))
+	names, err := disk.List("")
+	require.NoError(t, err)
+	require.Empty(t, names, "a node that has left its cluster forgets it")
+}

@@ -40,6 +40,7 @@ var errEmbedded = errors.New("join: this server cannot be a node of a cluster; i
 // openAll opens the parts, in a cluster once that has formed.
 func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	s := n.opts.Settings
+	damage := daemon.RepairCluster(n.opts.Disk, folder)
 	if err := daemon.ReadCluster(n.opts.Disk, folder, &n.nodeRecord); err != nil {
 		return err
 	}
@@ -65,6 +66,10 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.cluster, err = n.newNode(folder); err != nil {
 		return err
 	}
+	if damage != nil {
+		n.log.Warn("the node's record of its cluster is damaged, and the node goes on with its copy", "error", damage)
+		n.repairRecorder(s.Shard)(shard.Repair{Part: noderecord.PartRecord, Cause: damage.Error()})
+	}
 	n.raise, n.newcomer = n.cluster.RequireFormat, n.nodeRecord.Cluster == ""
 	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
@@ -82,34 +87,53 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	return n.openControl(ctx, folder)
 }
 
-// openControl opens a node of a cluster that has formed. It first copies the control shard if that is missing, or damaged beyond repair.
+// openControl opens a node of a cluster that has formed. It first copies the control shard if that is missing, and repairs it if it is
+// damaged.
 func (n *Server) openControl(ctx context.Context, folder string) error {
-	o := n.replicated(n.controlFolder(folder))
+	name, o := n.opts.Settings.Shard, n.replicated(n.controlFolder(folder))
 	for {
 		if err := n.cluster.Copy(ctx, o); err != nil {
 			return err
 		}
-		switch err := n.open(folder); {
-		case err == nil:
+		err := n.open(folder)
+		if err == nil {
+			n.cluster.RecordFailure(name, nil)
 			return n.cluster.Attach(n.broker.Shard())
-		case !errors.Is(err, shard.ErrNeedsSnapshot):
+		}
+		if members := shard.Members(o); errors.Is(err, shard.ErrNeedsSnapshot) && slices.Equal(members.Voters, []uint64{o.ID}) {
+			return fmt.Errorf("%w. No other node votes in this shard: restore a backup, or see `metaq log repair`", err)
+		}
+		if err = n.cluster.Mend(ctx, name, o, err); cluster.NeedsPeers(err) {
+			n.log.Error("the control shard cannot run on this node; it is tried again", "error", err)
+			n.cluster.RecordFailure(name, err)
+		} else if err != nil {
 			return err
-		default:
-			if _, err := n.cluster.DiscardDamaged(ctx, n.opts.Settings.Shard, o, err); err != nil {
-				return err
-			}
 		}
 	}
 }
 
 func (n *Server) controlFolder(folder string) shard.Options {
-	return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, n.opts.Settings.Shard), Log: n.log}
+	name := n.opts.Settings.Shard
+	return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, name), Established: n.established(name), Repaired: n.repairRecorder(name), Log: n.log}
 }
 
-// CloseAfter closes the server, given the error of Run. again reports whether the node must be opened again, for a snapshot of the control
-// shard or for a takeover.
+// established is the [shard.Options.Established] of the control shard. The host knows that of the other shards.
+func (n *Server) established(name string) bool {
+	return name == n.opts.Settings.Shard && n.nodeRecord.Opened && n.nodeRecord.SegmentBytes != 0
+}
+
+// CloseAfter closes the server, given the error of Run. again reports whether the node must be opened again: for a snapshot or a repair of
+// the control shard, or for a takeover.
 func (n *Server) CloseAfter(ran error) (again bool, err error) {
-	if err = n.Close(); err == nil && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)) {
+	damaged := n.cluster != nil && ran != nil && shard.IsDamage(n.broker.Shard().Failure())
+	switch err = n.Close(); {
+	case damaged: // which Close may report once more
+		n.log.Warn("the node opens its data again, to repair the control shard", "error", errors.Join(ran, err))
+		return true, nil
+	case n.cluster != nil && ran == nil && shard.IsDamage(err):
+		n.log.Warn("the last checkpoint has found damage, which the next start repairs", "error", err)
+		return false, nil
+	case err == nil && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)):
 		return true, nil
 	}
 	return false, errors.Join(ran, err)

@@ -150,8 +150,9 @@ func TestOneShardIsRecoveredWhileTheOthersServe(t *testing.T) {
 	survivor.awaitStatus(t, func(s health.Status) bool {
 		return !slices.ContainsFunc(s.Shards[2].Nodes, func(n health.NodeStatus) bool { return !n.Up || n.BehindBytes > 0 })
 	})
+	stopAll(all[1:])
+	awaitNoLeader(t, survivor, "broker-c") // which would repair the others
 	for _, m := range all[1:] {
-		m.stop()
 		require.NoError(t, os.WriteFile(filepath.Join(m.data, "broker-c", "raft.members"), []byte("damaged"), 0o600))
 		m.join = all
 		startMembers(t, m)

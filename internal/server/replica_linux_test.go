@@ -30,6 +30,8 @@ type member struct {
 	disk   vfs.FS                // nil: the machine's
 	join   []*member             // besides those that it is started with
 	change func(*server.Options) // may be nil
+	// reopens lets the server close its ports and open them again, which a node with a dedicated port can.
+	reopens bool
 }
 
 func newMember(t *testing.T) *member {
@@ -49,7 +51,7 @@ func startMembers(t *testing.T, all ...*member) {
 	}
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
-		m.node.Start(t.Context(), testcluster.Config{Settings: values, Join: join, Configure: func(o *server.Options) {
+		m.node.Start(t.Context(), testcluster.Config{Settings: values, Join: join, STOMP: m.reopens, Configure: func(o *server.Options) {
 			o.Disk = m.disk
 			if m.change != nil {
 				m.change(o)

@@ -97,6 +97,7 @@ type Server struct {
 	storing              chan struct{}          // semaphore for storing the overrides
 	data                 *daemon.DataDir        // nil where the folder is only a name
 
+	repaired   repairLog
 	startup    startup
 	cluster    *cluster.Node     // nil without the setting join
 	nodeRecord noderecord.Record // the node's cluster record at startup
@@ -312,6 +313,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
 			Cache: &n.cache, Pacer: n.pacer, Packing: n.recordPacking, Failed: func(err error) { n.failed <- err },
+			Established: n.established(name), Repaired: n.repairRecorder(name),
 		}),
 		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}

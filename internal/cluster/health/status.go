@@ -25,8 +25,9 @@ type Status struct {
 	Zones        []ZoneStatus    `json:"zones,omitempty"`
 	Standby      []StandbyStatus `json:"standby,omitempty"`
 
-	Snapshots []SnapshotStatus  `json:"snapshots,omitempty"`
-	Losses    []noderecord.Loss `json:"losses,omitempty"` // of the last 30 days, oldest first
+	Snapshots []SnapshotStatus    `json:"snapshots,omitempty"`
+	Losses    []noderecord.Loss   `json:"losses,omitempty"`  // of the last 30 days, oldest first
+	Repairs   []noderecord.Repair `json:"repairs,omitempty"` // likewise; of the nodes that answer
 
 	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // oldest first
 	Foreign   []string            `json:"foreign,omitempty"`   // addresses that a takeover has given up, and that answer as another cluster
@@ -66,6 +67,9 @@ type NodeStatus struct {
 	Encrypted   bool   `json:"encrypted"`         // its links to the other nodes all use TLS
 	Version     string `json:"version,omitempty"`
 	Problem     string `json:"problem,omitempty"`
+
+	DamagedBytes int64 `json:"damagedBytes,omitempty"` // of its log, as far as they have been found
+	LostBytes    int64 `json:"lostBytes,omitempty"`    // those of them that no replica has; the others wait for repair
 }
 
 // InSync reports whether the node is a voter that is up, has caught up and reaches the other members.
@@ -97,6 +101,17 @@ func Tolerance(nodes []NodeStatus) (spare int, summary string) {
 	ready, all := countVoters(nodes)
 	spare = ready - (all/2 + 1)
 	return spare, Summarize(nodes, spare)
+}
+
+// SpareCopies returns how many voters may fail before only logs with unrepaired damage are left, which may all lack the same messages.
+func SpareCopies(nodes []NodeStatus) int {
+	intact := 0
+	for _, s := range nodes {
+		if s.InSync() && s.DamagedBytes == s.LostBytes {
+			intact++
+		}
+	}
+	return max(intact-1, 0)
 }
 
 // Summarize returns the text of Status.Summary for nodes of which spare more may fail.

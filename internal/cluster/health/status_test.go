@@ -39,3 +39,13 @@ func TestAZoneWithoutANodeThatAnswersIsDown(t *testing.T) {
 	require.Equal(t, "the loss of zone a is survived", lines(true, true, true)[0])
 	require.Equal(t, []string{"zone a is down", "zone b must not fail", "zone c must not fail"}, lines(false, true, true))
 }
+
+func TestOnlyIntactLogsAreSpareCopies(t *testing.T) {
+	intact := NodeStatus{Role: RoleFollower, Up: true}
+	waiting, lost := intact, intact
+	waiting.DamagedBytes, lost.DamagedBytes, lost.LostBytes = 10, 10, 10
+	require.Equal(t, 1, SpareCopies([]NodeStatus{intact, intact, waiting}))
+	require.Equal(t, 0, SpareCopies([]NodeStatus{intact, waiting, waiting}))
+	require.Equal(t, 0, SpareCopies([]NodeStatus{waiting, waiting, {}}))
+	require.Equal(t, 2, SpareCopies([]NodeStatus{lost, lost, lost}), "no further failure loses those bytes")
+}

@@ -45,6 +45,8 @@ type Record struct {
 	Restored map[string]time.Time `json:"restored,omitempty"` // end of each restored log, until its loss is recorded; never changed in place
 
 	Losses []Loss `json:"losses,omitempty"` // of all shards, oldest first; replaced, never changed
+
+	Repairs Repairs `json:"repairs,omitempty"` // of this node
 }
 
 // ShardRecord is a node's record of one shard: the shard's port on the node, and which replica the node has. For a protocol's dedicated port,

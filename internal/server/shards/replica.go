@@ -43,14 +43,12 @@ func (u *unit) obtain(ctx context.Context, desired *placement.Shard) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case len(files) > 0 || node.Founds(desired):
-		if err = u.open(desired); errors.Is(err, shard.ErrNeedsSnapshot) {
-			if discarded, failed := node.DiscardDamaged(ctx, u.name, o, err); discarded && failed == nil {
-				return nil
-			}
+		if err = u.open(desired); err != nil {
+			return node.Mend(ctx, u.name, o, err)
 		}
-		return err
+		return nil
 	case recorded.Held && !shard.Discarded(o):
-		return fmt.Errorf("the folder %s is gone, with this node's votes: stop the node, and run `metaq cluster rejoin` on its data folder to get a new copy of all shards", o.Dir)
+		return node.Mend(ctx, u.name, o, fmt.Errorf("%w: the folder %s is gone or empty", shard.ErrNeedsSnapshot, o.Dir))
 	default:
 		recorded.Held = false
 		if err := node.SaveShardRecord(u.name, recorded); err != nil {
@@ -76,6 +74,8 @@ func (u *unit) awaitData(ctx context.Context, o shard.Options, desired *placemen
 					end()
 				}
 			})
+		} else if shard.Damage(o) != nil { // other nodes have taken its place
+			node.RecordFailure(u.name, shard.DeleteDamaged(o))
 		}
 		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != desired.Epoch })
 		end()
@@ -134,6 +134,7 @@ func (u *unit) open(desired *placement.Shard) (err error) {
 	first := Layout(u.opts.Control).FirstEpoch(u.name)
 	_, imported := importing.Imports.Get(u.opts.Control.Records, u.name) // its consumers have the offsets of the source
 	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(desired)
+	o.Shard.Established = node.ShardRecord(u.name).Held && !o.Shard.Founder
 	o.Shard.Refounded, o.Shard.NameReused = desired.Epoch > first, first > 1 && !imported
 	if r.broker, _, err = broker.Open(o); err != nil {
 		r.link.Close()

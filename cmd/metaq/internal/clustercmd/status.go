@@ -62,6 +62,9 @@ func newStatus() *cobra.Command {
 			if status.Restored != nil {
 				cli.DoneLines(cmd, status.Restored.String())
 			}
+			for _, r := range status.Repairs {
+				cli.Done(cmd, "%s", r)
+			}
 			for _, l := range status.Losses {
 				cli.Done(cmd, "%s", l)
 			}
@@ -133,6 +136,10 @@ func stateOf(n health.NodeStatus) string {
 		return "cut off"
 	case n.CatchingUp:
 		return "catching up"
+	case n.DamagedBytes > n.LostBytes:
+		return "repairing"
+	case n.LostBytes > 0:
+		return "damaged"
 	case n.Leaving:
 		return "leaving"
 	}

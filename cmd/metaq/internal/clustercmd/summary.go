@@ -105,5 +105,8 @@ func troubleOf(s health.ShardStatus) string {
 	case i >= 0:
 		return fmt.Sprintf("lacks %s (%s)", s.Nodes[i].Address, stateOf(s.Nodes[i]))
 	}
+	if i := slices.IndexFunc(s.Nodes, func(n health.NodeStatus) bool { return n.DamagedBytes > 0 }); i >= 0 {
+		return fmt.Sprintf("is damaged on %s: %s", s.Nodes[i].Address, s.Nodes[i].Problem)
+	}
 	return ""
 }
