@@ -27,6 +27,7 @@ func Rejoin(folder string) (quarantine string, err error) {
 // RejoinOn is [Rejoin] for a folder on any disk. It takes no lock.
 func RejoinOn(disk vfs.FS, folder string) (quarantine string, err error) {
 	var record noderecord.Record
+	_ = daemon.RepairCluster(disk, folder) // an intact record keeps the node to its own cluster
 	switch err := daemon.ReadCluster(disk, folder, &record); {
 	case errors.Is(err, daemon.ErrClusterDamaged):
 		record = noderecord.Record{}

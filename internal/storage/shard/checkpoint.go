@@ -71,6 +71,7 @@ func (s *Shard) beginCheckpoint() {
 		s.store.Reserve(s.reserveBytes())
 		s.Stats.Checkpoints.Add(1)
 		s.Stats.Checkpoint.Observe(time.Since(start))
+		s.stopIfDistrusted()
 		s.dropSegments(true)
 		s.completeBackupStore()
 		s.reclaim()

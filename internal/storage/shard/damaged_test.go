@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -144,4 +145,35 @@ func TestSettingAReplicaAsideKeepsItsVoteAndItsLog(t *testing.T) {
 		require.True(t, r.Status().InDoubt)
 		require.NoError(t, r.Close())
 	}
+}
+
+func TestAReplicaWithADamagedKeyIndexStopsAndRebuildsIt(t *testing.T) {
+	w, leader := calmWorld(t)
+	follower := w.nodes[2]
+	for range 20 { // until its runs are merged
+		leader.begin()
+		w.drain()
+		leader.Tick()
+		w.drain()
+		follower.r.CheckpointNow()
+		if follower.r.failed != nil {
+			break
+		}
+		names, err := follower.fs.List("shard/views/files")
+		require.NoError(t, err)
+		path := "shard/views/files/" + slices.Min(names)
+		f, err := follower.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		_, err = f.WriteAt(bytes.Repeat([]byte{0xff}, len(readAll(t, follower.fs, path))), 0)
+		require.NoError(t, errors.Join(err, f.Close()))
+	}
+	require.True(t, shard.IsDamage(follower.r.failed), "%v", follower.r.failed)
+	require.NoError(t, follower.r.Close())
+
+	var repairs []shard.Repair
+	set := secondOfThree(w, follower.fs)
+	set.repaired = func(r shard.Repair) { repairs = append(repairs, r) }
+	require.NoError(t, mustOpen(t, set).Close())
+	require.Len(t, repairs, 1)
+	require.Equal(t, shard.PartViews, repairs[0].Part)
 }

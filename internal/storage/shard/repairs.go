@@ -44,6 +44,17 @@ func (s *Shard) reportLogRepairs(before commitlog.Health) commitlog.Health {
 	return now
 }
 
+// stopIfDistrusted stops a replica whose checkpoint asks for a rebuild, as after damage in the key index. A single server leaves the rebuild
+// to its next start, because no other replica would serve meanwhile.
+func (s *Shard) stopIfDistrusted() {
+	if s.alone() {
+		return
+	}
+	if distrusted, _ := s.store.Unfinished(); distrusted { // the store reports its own damage
+		s.fail(fmt.Errorf("%w: a file of a view could not be read", kv.ErrDamaged))
+	}
+}
+
 // IsDamage reports whether an error says that a shard's files are not what was written. A replica that has stopped for such an error is
 // opened again: [Open] then repairs the damage, or returns [ErrNeedsSnapshot] or [ErrNeedsVote].
 func IsDamage(err error) bool {

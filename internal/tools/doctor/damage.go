@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -23,7 +24,7 @@ func checkShardFiles(f *findings, dir string, inUse bool, s daemon.Settings, now
 	checkLogBytes(f, "log bytes "+name, filepath.Join(dir, "log"), s, now)
 	switch err := raftlog.CheckState(nil, filepath.Join(dir, "raft")); {
 	case errors.Is(err, raftlog.ErrState):
-		f.add(Warn, "term "+name, err.Error(), "nothing: the next start makes the file anew from the log, and nothing is lost")
+		f.add(Warn, "term "+name, err.Error(), "nothing: the next start makes the file anew, in a cluster once all voters answer, and nothing is lost")
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		f.add(Fail, "term "+name, err.Error(), "make the file readable for the user who runs metaq")
 	}
@@ -51,14 +52,18 @@ func checkLogBytes(f *findings, check, dir string, s daemon.Settings, now time.T
 		f.add(Fail, check, err.Error(), "see whether the disk works, and whether the user who runs metaq may read the folder")
 		return
 	}
-	if report.Count > 0 {
+	switch _, err := os.Stat(filepath.Join(dir, "..", "raft.members")); {
+	case report.Count > 0 && err == nil:
+		f.add(Fail, check, fmt.Sprintf("%d damaged places, the first: %s", report.Count, report.Problems[0]),
+			"check the disk; the running node fetches these parts from other replicas, and metaq cluster status says what it has repaired")
+	case report.Count > 0:
 		what := fmt.Sprintf("%d damaged places, the first: %s", report.Count, report.Problems[0])
 		if l, err := PlanRepair(dir, func(float64) {}); err == nil {
 			what += "; lost: " + l.Lost()
 		}
 		f.add(Fail, check, what, "all other messages are safe; see what is concerned with metaq log repair "+filepath.Dir(dir)+
 			" --dry-run, and take the damage out with --yes in place of that, while no server runs")
-	} else {
+	default:
 		f.ok(check, fmt.Sprintf("no damage in the newest %s; metaq log verify %s reads all", gib(int64(report.Tail-report.Start)), filepath.Dir(dir)))
 	}
 	last := time.UnixMilli(report.LastTime)

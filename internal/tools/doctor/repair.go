@@ -85,7 +85,7 @@ func (l *Repair) Lost() string {
 // replicas would diverge.
 func (l *Repair) Apply() error {
 	if _, err := os.Stat(filepath.Join(l.Dir, "..", "raft.members")); err == nil && slices.ContainsFunc(l.Gaps, func(g Gap) bool { return g.Entries > 0 }) {
-		return fmt.Errorf("%s belongs to a cluster, whose other nodes have what is lost here: `metaq cluster rejoin` has this node copy them; nothing was changed", l.Dir)
+		return fmt.Errorf("%s belongs to a cluster, whose other nodes have what is lost here: start this node, and it fetches the damaged parts from them; nothing was changed", l.Dir)
 	}
 	for _, g := range l.gaps {
 		names, err := keepCopy(l.Dir, g.From, g.To)

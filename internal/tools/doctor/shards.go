@@ -41,7 +41,7 @@ func checkShards(f *findings, dir string) {
 		case len(files) > 0:
 			f.ok("shard "+name, fmt.Sprintf("port %d, with a replica", h.Port))
 		case h.Held && !shard.Discarded(shard.Options{Dir: folder}):
-			f.add(Fail, "shard "+name, folder+" is gone, or cannot be read", "run `metaq cluster rejoin` on the data folder to get a new copy of all shards")
+			f.add(Fail, "shard "+name, folder+" is gone, or cannot be read", "check the disk and its mounts; if the folder is gone, the node copies the shard when it starts")
 		default:
 			f.ok("shard "+name, fmt.Sprintf("port %d, kept by other nodes", h.Port))
 		}
