@@ -29,8 +29,8 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.reportLoss()
 		v, progressed := n.view.Load(), r.shard.Load().Progressed()
 		own, l, busy := r.state(), n.opts.Layout(), false
-		if own.Leading && !own.hasDiskSpace() {
-			r.leaveFullDisk(ctx, own)
+		if own.Leading && (!own.hasDiskSpace() || own.Unrepaired) {
+			r.leaveBadDisk(ctx, own)
 			own = r.state()
 		}
 		if own.Leading {

@@ -63,7 +63,9 @@ func (r *Replica) purpose(kind string) string {
 func (r *Replica) Attach(s *shard.Shard) {
 	r.shard.Store(s)
 	s.SetPeerPins(r.peerPins)
+	s.SetPeers(func() []shard.Peer { return r.repairPeers(r.state().members()) })
 	r.startDiskReports(s)
+	r.handle(purposeRepair, r.serveRepair)
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeResume, r.serveResume)
 	r.handle(purposeRaft+compressed, func(from uint64, c net.Conn) { r.receive(from, compress.Reads(c)) })
@@ -88,7 +90,7 @@ func (r *Replica) Close() {
 	n := r.node
 	n.mu.Lock()
 	n.replicas.Store(new(slices.DeleteFunc(slices.Clone(n.attached()), func(other *Replica) bool { return other == r })))
-	for _, kind := range []string{purposeRaft, purposeResume, purposeRaft + compressed, purposeResume + compressed} {
+	for _, kind := range []string{purposeRaft, purposeResume, purposeRepair, purposeRaft + compressed, purposeResume + compressed} {
 		delete(n.handlers, r.purpose(kind))
 	}
 	n.mu.Unlock()

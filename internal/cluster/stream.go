@@ -17,6 +17,7 @@ const (
 	purposeRaft   = "raft"
 	purposeResume = "resume" // a snapshot of what the dialer lacks
 	compressed    = "-s2"    // follows purposeRaft and purposeResume between regions
+	purposeRepair = "repair" // the bytes of a damaged part of the log
 	purposeWatch  = "watch"
 	purposeBeat   = "beat"
 )

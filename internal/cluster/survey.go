@@ -86,6 +86,7 @@ type replicaState struct {
 	// DamagedBytes are those of its log that are known to be damaged. LostBytes of them are on no replica, and the others wait for repair.
 	DamagedBytes int64 `json:"damagedBytes,omitempty"`
 	LostBytes    int64 `json:"lostBytes,omitempty"`
+	Unrepaired   bool  `json:"unrepaired,omitempty"` // some have waited for maxRepairTime
 
 	Pins []message.Position `json:"pins,omitempty"` // see [shard.Shard.SnapshotPins]
 }
@@ -123,6 +124,7 @@ func (r *Replica) state() (s replicaState) {
 		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
 		damage := sh.Log().Health()
 		s.DamagedBytes, s.LostBytes = damage.PendingBytes+damage.LostBytes, damage.LostBytes
+		s.Unrepaired = damage.PendingBytes > 0 && time.Since(damage.PendingSince) >= maxRepairTime
 		s.Saved = sh.Log().SavedBytes()
 		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID

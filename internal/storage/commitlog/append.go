@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -87,7 +88,9 @@ func (l *Log) Seal(buf []byte, h Header) {
 	}
 	h.Size, h.Position = len(buf), t.reserved
 	h.Group = l.promise(&h)
-	h.put(buf)
+	h.putFields(buf)
+	binary.BigEndian.PutUint32(buf[atCRC:], t.sums.checksum(buf, h.Position))
+	t.sums.record(l.sums, buf, h.Position)
 	l.seal(&h)
 }
 

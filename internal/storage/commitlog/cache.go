@@ -15,6 +15,7 @@ const LargeRecord = 256 << 10
 type Cache struct {
 	cold, large cachePart
 	blocks      blockCache // of compressed segments; its limit is fixed
+	sums        sumCache   // likewise
 }
 
 // SetLimit sets the bytes of each part; 0 is no limit. A part that is above the limit shrinks when it next gets pages.

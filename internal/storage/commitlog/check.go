@@ -1,236 +1,227 @@
 package commitlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	iofs "io/fs"
-	"maps"
+	"iter"
+	"math"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"time"
 
 	"github.com/metaqio/metaq/message"
 )
 
-// Damage is a part of a segment in which synced frames are not what was written.
+// Damage is a part of a segment in which frames are not what was written.
 type Damage struct {
 	Span
 	File  string
 	Why   string
 	Bytes []byte // what lies there now; nil when that is too much to look at
+	// Intact and Changed are the parts of which the log has checksums from before the damage, by whether those are still right.
+	Intact, Changed []Span
+
+	before, after Header // of the entries around it in its segment; zero where there is none
+}
+
+// Frames yields the parts into which the headers that are still legible divide the damaged bytes.
+func (d Damage) Frames() iter.Seq[Damage] {
+	return func(yield func(Damage) bool) {
+		for rest, more := d, true; more; {
+			part, at := rest, 0
+			if at, more = nextHeader(rest.Bytes, HeaderSize, rest.From, math.MaxInt64); more {
+				rest.From, rest.Bytes = rest.From+message.Position(at), rest.Bytes[at:]
+				part.To, part.Bytes = rest.From, part.Bytes[:at]
+			}
+			more = yield(part) && more
+		}
+	}
 }
 
 // maxInspectedBytes is how much of a damaged part is looked at. One that is larger than any frame is a hole.
 const maxInspectedBytes = 64 << 20
 
-// Checker has the callbacks of [Log.Check].
+// tooLong reports whether a header states a length that no frame has. Such a frame is not read.
+func (l *Log) tooLong(h *Header) bool { return int64(h.stored()) > max(l.limit, maxInspectedBytes) }
+
+// Checker has the callbacks of [Log.Check] and [Log.Repair].
 type Checker struct {
-	// Pace is called before n bytes are read, and may wait. Its error ends the check.
+	// Pace is called before Check reads n bytes, and may wait. Its error ends the check.
 	Pace func(n int) error
-	// Sound reports whether a frame's content is plausible. A matching CRC alone does not prove that a repair is right.
+	// Sound reports whether a frame's content is plausible. A matching CRC alone does not prove that the repair of one byte is right.
 	Sound func(Frame) bool
-	// Found is called for each damaged part that cannot be repaired, and returns the spans that must no longer be read.
+	// Replicas returns what is known about the other replicas. Nil means that there are none.
+	Replicas func() Replicas
+	// Found is called for each damaged part that no replica has, and returns the spans that must no longer be read.
 	Found func(Damage) []Span
 }
 
-// inspection is the state of a running Check.
-type inspection struct {
-	Checker
-	log     *Log
-	fs      vfs.FS
-	scan    scanner
-	limit   message.Position
-	damaged []Span
-}
-
-// Check reads the synced log from the disk, once, from front to back, and verifies every frame. A damaged one is put back as it was, where
-// that is known: from memory, or because a single byte is wrong. Reads of others fail with [ErrDamaged] from then on. Any goroutine may
-// call it, but only one at a time.
-func (l *Log) Check(how Checker) error {
-	c := &inspection{Checker: how, log: l, limit: l.Synced(), fs: &RetryingFS{FS: l.opts.FS, Pace: how.Pace, Unreadable: func(path string, off int64, err error) {
-		l.opts.Log.Error("the disk cannot read a part of the log", "file", path, "offset", off, "error", err)
-	}}}
+// Check reads the synced log from the disk, once, from front to back, and verifies every frame. It treats damage as [Log.Repair] does.
+// Any goroutine may call it, but only one at a time.
+func (l *Log) Check(ctx context.Context, how Checker) error {
+	var lostEntries, damaged []Span
+	limit, losses := l.Synced(), l.lossesIn(Span{0, l.Tail()})
+	each := func(h *Header, frame []byte) {
+		if h.Flags&FlagLost != 0 {
+			for _, s := range (&Frame{Header: *h, Payload: frame[HeaderSize:]}).unsaved() {
+				lostEntries = join(lostEntries, s)
+				l.MarkDamaged(s)
+			}
+		}
+	}
 	for _, s := range l.segments() {
-		if s.start >= c.limit {
+		if s.start >= limit {
 			break
 		}
-		own := newSegment(c.fs, l.opts.Dir, s.start, s.size)
-		own.compressed.Store(s.compressed.Load())
-		err := c.segment(own)
-		if errors.Is(err, iofs.ErrNotExist) && l.Start() > s.start { // retention took it
-			continue
-		}
+		err := l.inspect(s.start, how.Pace, func(c *inspection) error {
+			err := c.walk(Span{s.start, limit}, limit, each, func(d Damage) error {
+				damaged = append(damaged, d.Span)
+				defer l.damage.signal() // Repair goes on with what stays pending
+				return l.repair(ctx, l.newFinding(d.Span, time.Now()), how)
+			})
+			if f := c.scan.seg.openedCompressed(); err == nil && f != nil {
+				l.restoreBlocks(s, f.mended)
+			}
+			return err
+		})
 		if err != nil {
 			return fmt.Errorf("check log: %w", err)
 		}
 	}
-	l.replaceDamaged(c.damaged)
+	l.damage.update(func() {
+		l.damage.marks = lostEntries
+		l.damage.losses = slices.DeleteFunc(l.damage.losses, func(s *loss) bool { // it is whole again, or retention took it
+			return slices.Contains(losses, s) && !slices.ContainsFunc(damaged, s.Overlaps)
+		})
+	})
 	return nil
 }
 
-func (c *inspection) segment(s *segment) (err error) {
-	defer func() { err = errors.Join(err, s.release()) }()
+// inspection reads the file of one segment. What the disk cannot read counts as zeros, and the page cache stays as it is.
+type inspection struct {
+	log        *Log
+	scan       scanner
+	unreadable error // the first error of a page
+}
+
+// inspect calls f with an inspection of the segment that contains a position, unless retention has deleted that. pace may be nil.
+// A file that is missing otherwise is a [*CorruptError].
+func (l *Log) inspect(pos message.Position, pace func(n int) error, f func(*inspection) error) error {
+	c := &inspection{log: l}
+	fs := &RetryingFS{FS: l.opts.FS, Pace: pace, Unreadable: func(path string, off int64, err error) {
+		if c.unreadable == nil {
+			c.unreadable = err
+			l.opts.Log.Error("the disk cannot read a part of the log", "file", path, "offset", off, "error", err)
+		}
+	}}
+	s := newSegment(fs, l.opts.Dir, pos-pos%message.Position(l.opts.SegmentBytes), l.opts.SegmentBytes)
 	c.scan.reset(s)
-	for off := int64(0); s.size-off >= HeaderSize && s.start+message.Position(off) < c.limit; {
+	_, missing := s.open()
+	err := missing
+	if err == nil {
+		err = f(c)
+	}
+	switch err = errors.Join(err, s.release()); {
+	case !errors.Is(missing, iofs.ErrNotExist):
+		return err
+	case pos < l.Start() || pos >= l.Written():
+		return nil
+	}
+	return &CorruptError{File: s.path, Position: s.start, Why: "the file is missing"}
+}
+
+// walk calls good with each intact frame that begins in a span, and bad with each damaged part that does. Nothing behind limit is looked at.
+func (c *inspection) walk(in Span, limit message.Position, good func(h *Header, frame []byte), bad func(Damage) error) error {
+	s := c.scan.seg
+	var before Header
+	for pos := in.From; s.end()-pos >= HeaderSize && pos < min(in.To, limit); {
+		off := int64(pos - s.start)
 		f, why, unsupported, err := c.frame(off)
 		if err != nil {
 			return err
 		}
 		if why == "" || unsupported {
-			if f.Flags&FlagLost != 0 {
-				c.markLost(&f)
+			frame, err := c.scan.bytes(off, f.stored())
+			if err != nil {
+				return err
 			}
-			off = int64(f.end() - s.start)
+			good(&f.Header, frame)
+			before, pos = f.Header, f.end()
 			continue
 		}
 		next, found, err := c.scan.nextFrame(off)
 		if err != nil {
 			return err
 		}
-		end := s.size
-		if found {
-			end = int64(next.Position - s.start)
+		d := Damage{Span: Span{pos, min(s.end(), limit)}, File: c.log.pathOf(pos), Why: why, before: before}
+		if found && next.Position < limit {
+			d.To, d.after = next.Position, next.Header
 		}
-		end = min(end, int64(c.limit-s.start))
-		if err := c.bad(s, off, end, why); err != nil {
-			return err
+		if d.To > pos { // else a second read has found the frame intact
+			if err := bad(d); err != nil {
+				return err
+			}
 		}
-		off = end
-	}
-	if f := s.openedCompressed(); f != nil && len(f.mended) > 0 {
-		if err := c.log.restoreBlocks(s, f.mended); err != nil {
-			c.log.opts.Log.Error("a damaged part of the log could not be put back", "file", s.name(), "error", err)
-		} else {
-			c.log.opts.Log.Warn("the disk had damaged a part of the log; it was put back as it was, and nothing is lost", "file", s.name(), "blocks", len(f.mended))
-		}
+		pos = d.To
 	}
 	return nil
 }
 
-// frame reads a frame. One whose length says that it is larger than any is not read.
 func (c *inspection) frame(off int64) (f Frame, why string, unsupported bool, err error) {
 	b, err := c.scan.bytes(off, HeaderSize)
 	if err != nil {
 		return f, "", false, err
 	}
-	if h := readHeader(b); h.Kind != KindPad && int64(h.Size) > max(c.log.limit, maxInspectedBytes) {
+	if h := readHeader(b); c.log.tooLong(&h) {
 		return f, fmt.Sprintf("the frame's length %d is more than any has", h.Size), false, nil
 	}
 	return c.scan.frame(off)
 }
 
-// bad repairs a part of a segment in which no valid frame begins, or marks the part as damaged.
-func (c *inspection) bad(s *segment, from, to int64, why string) error {
-	d := Damage{Span: Span{s.start + message.Position(from), s.start + message.Position(to)}, File: s.name(), Why: why}
-	if to-from <= maxInspectedBytes {
-		d.Bytes = make([]byte, to-from)
-		if err := s.readAt(d.Bytes, from); err != nil {
-			return err
-		}
-		if wholeFrames(d.Bytes, d.From) { // now it is as it should be
-			return nil
-		}
-		if b, source := c.original(&d); b != nil {
-			err := c.log.restore(d.From, b)
-			if err == nil {
-				c.log.recordRepair(d.Span, source)
-				return nil
+// read returns the bytes of a span.
+func (c *inspection) read(s Span) ([]byte, error) {
+	b := make([]byte, s.size())
+	return b, c.scan.seg.readAt(b, int64(s.From-c.scan.seg.start))
+}
+
+// survey returns the damaged parts that overlap a span of one segment, and records the sums of the intact frames there. It begins more than
+// the largest frame before the span, so that it follows real frames, and not one that a body imitates.
+func (l *Log) survey(ctx context.Context, suspect Span) (found []Damage, err error) {
+	err = l.inspect(suspect.From, func(int) error { return ctx.Err() }, func(c *inspection) error {
+		start, near := c.scan.seg.start, Span{chunkStart(suspect.From), chunkEnd(suspect.To)}
+		for back := message.Position(l.limit); ; back *= 2 {
+			var sums summer
+			from := max(start, suspect.From-back)
+			good := func(h *Header, frame []byte) {
+				if near.Overlaps(Span{h.Position, h.end()}) {
+					l.learn(&sums, h, frame)
+				}
 			}
-			c.log.opts.Log.Error("a damaged part of the log could not be put back", "file", d.File, "position", int64(d.From), "error", err)
+			found = nil
+			err := c.walk(Span{from, near.To}, l.Written(), good, func(d Damage) error {
+				if d.Overlaps(suspect) {
+					found = append(found, d)
+				}
+				return nil
+			})
+			if err != nil || len(found) == 0 || found[0].From > from || from == start { // else the damage may begin earlier
+				return err
+			}
 		}
-	}
-	if d.To > c.log.Synced() || d.From < c.log.Start() { // it was cut off or dropped meanwhile
-		return nil
-	}
-	for _, span := range c.Found(d) {
-		c.markDamaged(span)
-	}
-	return nil
-}
-
-func (c *inspection) markDamaged(s Span) {
-	c.damaged = append(c.damaged, s)
-	c.log.MarkDamaged(s)
-}
-
-// markLost marks the parts of a lost entry as damaged that were not salvaged.
-func (c *inspection) markLost(f *Frame) {
-	from := f.Position
-	for s := range f.Saved() {
-		if s.From > from {
-			c.markDamaged(Span{from, s.From})
-		}
-		from = s.To
-	}
-	if f.end() > from {
-		c.markDamaged(Span{from, f.end()})
-	}
-}
-
-// original returns what was written to a damaged part, or nil when that is not known.
-func (c *inspection) original(d *Damage) (_ []byte, source string) {
-	if b, ok := c.log.ring.copyOut(nil, d.From, len(d.Bytes)); ok && wholeFrames(b, d.From) {
-		return b, FromMemory
-	}
-	b := slices.Clone(d.Bytes)
-	if _, ok := mend(b, d.From, c.Sound); ok {
-		return b, FromChecksum
-	}
-	return nil, ""
-}
-
-// wholeFrames reports whether frames fill b, which lies at a position.
-func wholeFrames(b []byte, pos message.Position) bool {
-	for len(b) >= HeaderSize {
-		h, why := checkHeader(b, pos, int64(len(b)))
-		if why != "" || checkSum(&h, b) != "" {
-			return false
-		}
-		b, pos = b[h.Size:], h.end()
-	}
-	return len(b) == 0
-}
-
-// restore writes synced bytes once more, where the disk has changed them.
-func (l *Log) restore(pos message.Position, b []byte) error {
-	l.syncMu.Lock() // nothing is cut or dropped meanwhile
-	defer l.syncMu.Unlock()
-	l.dropMu.Lock()
-	defer l.dropMu.Unlock()
-	if err := l.Err(); err != nil {
-		return err
-	}
-	if pos < l.Start() || pos+message.Position(len(b)) > l.Synced() {
-		return fmt.Errorf("%w: position %d", ErrDropped, pos)
-	}
-	s, err := l.pin(pos)
-	if err != nil {
-		return err
-	}
-	err = s.change(func(f vfs.File) error {
-		if _, err := f.WriteAt(b, int64(pos-s.start)); err != nil {
-			return err
-		}
-		return f.Sync()
 	})
-	return errors.Join(err, s.release())
+	return found, err
 }
 
-// restoreBlocks writes blocks of a compressed segment once more, at their offsets in its file.
-func (l *Log) restoreBlocks(s *segment, blocks map[int64][]byte) error {
-	l.dropMu.Lock()
-	defer l.dropMu.Unlock()
-	if now, ok := l.find(s.start); !ok || now.compressed.Load() == 0 {
-		return nil // the file is gone
-	}
-	f, err := l.opts.FS.OpenReadWrite(s.path+compressedSuffix, vfs.WriteCategoryUnspecified)
-	if err != nil {
+// readDamage returns the bytes of a span of one segment, with zeros for what the disk cannot read; nil if retention has deleted them.
+func (l *Log) readDamage(ctx context.Context, s Span) (b []byte, unreadable, err error) {
+	err = l.inspect(s.From, func(int) error { return ctx.Err() }, func(c *inspection) (err error) {
+		b, err = c.read(s)
+		unreadable = c.unreadable
 		return err
+	})
+	if err == nil && b == nil {
+		err = fmt.Errorf("%w: position %d, the start is %d", ErrDropped, s.From, l.Start())
 	}
-	for _, off := range slices.Sorted(maps.Keys(blocks)) {
-		if _, err := f.WriteAt(blocks[off], off); err != nil {
-			return errors.Join(err, f.Close())
-		}
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return b, unreadable, err
 }

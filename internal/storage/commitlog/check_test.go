@@ -17,7 +17,7 @@ import (
 
 // checked runs a check and returns what it found.
 func checked(t *testing.T, l *Log) (found []Damage) {
-	require.NoError(t, l.Check(Checker{Sound: anyFrame, Found: func(d Damage) []Span {
+	require.NoError(t, l.Check(t.Context(), Checker{Sound: anyFrame, Found: func(d Damage) []Span {
 		found = append(found, d)
 		return []Span{d.Span}
 	}}))
@@ -150,7 +150,7 @@ func TestACheckEndsWhenItIsTold(t *testing.T) {
 	l, _ := filled(t, vfs.NewMem(), false)
 	ctx, cancel := context.WithCancel(t.Context())
 	read := 0
-	err := l.Check(Checker{Sound: anyFrame, Pace: func(n int) error {
+	err := l.Check(t.Context(), Checker{Sound: anyFrame, Pace: func(n int) error {
 		if read += n; read > 100_000 {
 			cancel()
 		}

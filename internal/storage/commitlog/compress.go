@@ -140,11 +140,14 @@ func (s *segment) writeCompressed(pace func(n int) error) (stored int64, err err
 }
 
 // expand gives a compressed segment its plain form again, so that it can be written to. Damaged blocks become zeros. REQUIRES: acquired.
-func (s *segment) expand() error {
+func (s *segment) expand() error { return s.expandFrom(s) }
+
+// expandFrom is expand that reads the file through another segment.
+func (s *segment) expandFrom(source *segment) error {
 	if s.compressed.Load() == 0 {
 		return nil
 	}
-	err := s.convert(expandingName, func(off int64, plain []byte) ([]byte, error) { return plain, s.readAt(plain, off) })
+	err := s.convert(expandingName, func(off int64, plain []byte) ([]byte, error) { return plain, source.readAt(plain, off) })
 	if err == nil {
 		err = s.fs.Rename(s.sibling(expandingName), s.path)
 	}

@@ -149,7 +149,7 @@ func TestNoErrorOrPowerCutDuringAConversionLosesAnEntry(t *testing.T) {
 		settle(l)
 		left.Store(step)
 		if err := l.Compress(0, unpaced); err == nil {
-			_ = l.restore(at[0], text(0))
+			_ = l.restore(t.Context(), at[0], text(0), FromMemory)
 		}
 		reached = left.Swap(0) == 0
 		b, err := l.Read(nil, at[100], 1000)
@@ -183,7 +183,7 @@ func TestDamageToACompressedSegmentCostsAtMostItsBlocks(t *testing.T) {
 			lost := 0
 			for i, pos := range at {
 				if b, err := l.Read(nil, pos, 1000); err != nil {
-					require.ErrorIs(t, err, ErrDamaged)
+					require.ErrorIs(t, err, ErrRepairing)
 					lost++
 				} else {
 					require.Equal(t, text(i), b)

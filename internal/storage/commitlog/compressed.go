@@ -174,7 +174,7 @@ func (f *compressedFile) expandAt(number, from, to int64) ([]byte, error) {
 		return nil, errBadBlock
 	}
 	block, err := f.cache.codec.Expand(b[blockHeaderBytes:], f.plainBytes(number))
-	if err != nil || int64(binary.BigEndian.Uint32(b[atBlockNumber:])) != number {
+	if err != nil || blockNumber(b) != number {
 		return nil, errBadBlock
 	}
 	if mends {
@@ -202,7 +202,7 @@ func (f *compressedFile) followHeaders() (chain []int64, err error) {
 			return nil, err
 		}
 		chain[number+1] = chain[number] + int64(binary.BigEndian.Uint32(h[atBlockLength:]))
-		if binary.LittleEndian.Uint32(h[:]) != skippableMagic || int64(binary.BigEndian.Uint32(h[atBlockNumber:])) != number {
+		if binary.LittleEndian.Uint32(h[:]) != skippableMagic || blockNumber(h[:]) != number {
 			if _, chain[number+1], err = f.listed(number); err != nil {
 				return nil, err
 			}
@@ -211,6 +211,9 @@ func (f *compressedFile) followHeaders() (chain []int64, err error) {
 	f.chain = chain
 	return chain, nil
 }
+
+// blockNumber reads the number of a stored block.
+func blockNumber(b []byte) int64 { return int64(binary.BigEndian.Uint32(b[atBlockNumber:])) }
 
 // appendSkippable begins a frame of so many further bytes that zstd's tools pass over.
 func appendSkippable(dst []byte, n int) []byte {

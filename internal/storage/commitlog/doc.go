@@ -10,6 +10,8 @@
 // power cut, and bytes below Written survive a crash of the process.
 //
 // While the disk temporarily refuses data, writes fail with [ErrFull], and nothing is lost. Any other failed write or sync is fatal for the
-// log ([ErrFailed]). Damage ([*CorruptError]) is never repaired silently. testdata/*.txt show recovery by example; `go test -run Stories
-// -rewrite` regenerates them.
+// log ([ErrFailed]). testdata/*.txt show recovery by example; `go test -run Stories -rewrite` regenerates them.
+//
+// Each read outside the ring is verified, by remembered checksums of 1 KiB or else by the frame's CRC. Damage that a read or [Log.Check]
+// finds is pending ([ErrRepairing]) until [Log.Repair] has put the frames back, or has learnt that no replica has them ([ErrDamaged]).
 package commitlog

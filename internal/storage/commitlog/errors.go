@@ -60,7 +60,12 @@ type CorruptError struct {
 	Position message.Position // of the frame that is damaged
 	Why      string
 	Newer    bool // nothing is damaged: a newer program wrote the frame
+
+	state error // in an open log, the result of Log.Suspect
 }
+
+// Unwrap makes [AwaitRepairs] wait for the damage of an open log.
+func (e *CorruptError) Unwrap() error { return e.state }
 
 func (e *CorruptError) Error() string {
 	return fmt.Sprintf("log is damaged: %s at position %d: %s", e.File, e.Position, e.Why)

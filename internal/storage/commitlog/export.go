@@ -24,6 +24,10 @@ func (l *Log) Export(to *gob.Encoder, from, end message.Position) (begin message
 	begin = from
 	for buf, pos := make([]byte, pieceBytes), from; pos < end; {
 		b := buf[:min(pieceBytes, end-pos, l.segmentAfter(pos+1)-pos)]
+		_ = AwaitRepairs(func() error { // the receiver refuses what stays damaged
+			_, err := l.Read(b[:0], pos, len(b))
+			return err
+		})
 		compressed, err := l.readSegment(b, pos)
 		if start := l.Start(); start > pos {
 			begin, pos = start, start

@@ -17,9 +17,30 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 	return l.fetch(n, at, spare, false)
 }
 
-// FetchRecords is Fetch for records with their classic sizes. It also reads the bases of packed ones.
+// FetchRecords is Fetch for records with their classic sizes. It also reads the bases of packed ones, and the frames that have to be verified first.
 func (l *Log) FetchRecords(n int, at func(i int) (message.Position, int), spare int64) (bytes int64) {
-	return l.fetch(n, at, spare, true)
+	return l.fetch(n, at, spare, true) + l.fetchFrames(n, at)
+}
+
+// fetchFrames reads and verifies the frames of the ranges whose chunks have no sums, and returns the bytes that this has taken from the disk.
+func (l *Log) fetchFrames(n int, at func(i int) (message.Position, int)) (bytes int64) {
+	read := func(dst []byte, pos message.Position, size int) ([]byte, error) {
+		if !l.Resident(pos, size) {
+			bytes += l.Fetch(1, func(int) (message.Position, int) { return pos, size }, 0)
+		}
+		return l.read(dst, pos, size)
+	}
+	var one [1]byte
+	for i := range n {
+		pos, size := at(i)
+		if l.sums.get(pos) != 0 || l.ring.contains(pos, size) || pos < l.Start() {
+			continue
+		}
+		if _, err := l.readVerified(one[:0], pos, 1, read); err != nil {
+			break
+		}
+	}
+	return bytes
 }
 
 func (l *Log) fetch(n int, at func(i int) (message.Position, int), spare int64, withBases bool) (bytes int64) {

@@ -106,6 +106,14 @@ type Frame struct {
 // end is the position behind the frame.
 func (h *Header) end() message.Position { return h.Position + message.Position(h.Size) }
 
+// stored is how many of the frame's bytes are written, and covered by its CRC.
+func (h *Header) stored() int {
+	if h.Kind == KindPad {
+		return HeaderSize
+	}
+	return h.Size
+}
+
 // synced is the position up to which the frame promises that the log had been synced before it; 0 when it promises nothing.
 func (h *Header) synced() message.Position {
 	if h.Group == noPromise || h.Flags&(FlagAsync|FlagPromise) == FlagAsync {
@@ -116,6 +124,12 @@ func (h *Header) synced() message.Position {
 
 // put writes the header of a frame and its CRC. REQUIRES: b is what the CRC covers: the frame with its payload, or a pad's header.
 func (h *Header) put(b []byte) {
+	h.putFields(b)
+	binary.BigEndian.PutUint32(b[atCRC:], checksum(b))
+}
+
+// putFields writes the header without its CRC.
+func (h *Header) putFields(b []byte) {
 	be := binary.BigEndian
 	be.PutUint32(b[atLength:], uint32(h.Size))
 	be.PutUint16(b[atMagic:], magic)
@@ -130,7 +144,6 @@ func (h *Header) put(b []byte) {
 	be.PutUint64(b[atTime:], uint64(h.Time))
 	be.PutUint32(b[atGroup:], h.Group)
 	be.PutUint32(b[atFlags:], h.Flags)
-	be.PutUint32(b[atCRC:], checksum(b))
 }
 
 // checksum is the CRC of a frame, or of a pad's header: of everything but the CRC itself.
@@ -174,11 +187,7 @@ func checkHeader(b []byte, pos message.Position, remaining int64) (h Header, why
 
 // checkSum compares the CRC of a whole frame, or of a pad's header.
 func checkSum(h *Header, b []byte) (why string) {
-	end := h.Size
-	if h.Kind == KindPad {
-		end = HeaderSize
-	}
-	if got, want := checksum(b[:end]), binary.BigEndian.Uint32(b[atCRC:]); got != want {
+	if got, want := checksum(b[:h.stored()]), binary.BigEndian.Uint32(b[atCRC:]); got != want {
 		return fmt.Sprintf("CRC is %08x, the frame says %08x", got, want)
 	}
 	return ""

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"errors"
 	"math"
 
 	"github.com/metaqio/metaq/internal/base/packed"
@@ -12,7 +11,7 @@ import (
 // maxSpan is how far apart records may lie for the page cache to be asked about all of them at once.
 const maxSpan = 4 << 20
 
-// Gather appends records in the classic encoding, fastest in ascending order, as far as they are in memory: in the ring, or in the page
+// Gather appends verified records in the classic encoding, fastest in ascending order, as far as they are in memory: in the ring, or in the page
 // cache. Each extent is a position and a classic size. Gather is false, and dst is as it was, when any record would need the disk or is
 // damaged. It asks the page cache once for neighbours, not once for each. Any goroutine may call it.
 func (l *Log) Gather(dst []byte, records []pagecache.Extent) ([]byte, bool) {
@@ -33,22 +32,13 @@ func (l *Log) Gather(dst []byte, records []pagecache.Extent) ([]byte, bool) {
 		if dst, n = l.gatherBlock(dst, records); n > 0 {
 			continue
 		}
-		var err error // the rest is rare, or for systems without maps
+		var err error // the rest is for frames that have to be verified first, and for systems without maps
 		if dst, err = l.readRecord(dst, message.Position(records[0].From), int(records[0].To-records[0].From), l.readResident); err != nil {
 			return dst[:start], false
 		}
 		n = 1
 	}
 	return dst, true
-}
-
-var errNotResident = errors.New("not in memory")
-
-func (l *Log) readResident(dst []byte, pos message.Position, n int) ([]byte, error) {
-	if !l.Resident(pos, n) {
-		return dst, errNotResident
-	}
-	return l.readIntact(dst, pos, n)
 }
 
 // gather appends the first records, as far as a mapped ring has them, and returns their number. One pin does for all. Any goroutine may
@@ -93,8 +83,12 @@ func (l *Log) gatherSegment(dst []byte, records []pagecache.Extent) (out []byte,
 	if !m.ResidentAll(start, end, records) {
 		return dst, 0
 	}
-	resident := func(at, size int) bool { return m.Resident(int64(at), int64(size), 0) }
-	if !m.Read(func(mem []byte) { out, n = appendRecords(dst, mem[:end-start], start, records, resident) }) {
+	read := func(mem []byte) {
+		v := verifiedMemory{log: l, mem: mem[:end-start], origin: start}
+		usable := func(at, size int) bool { return m.Resident(int64(at), int64(size), 0) && v.covers(at, size) }
+		out, n = appendRecords(dst, v.mem, start, records[:v.records(records)], usable)
+	}
+	if !m.Read(read) {
 		return dst, 0
 	}
 	return out, n
@@ -113,18 +107,19 @@ func (l *Log) gatherBlock(dst []byte, records []pagecache.Extent) (out []byte, n
 	}
 	block, _ := f.cache.Get(blockKey{f, number})
 	origin := int64(s.start) + number*blockBytes
-	for n < len(records) && records[n].From >= origin && records[n].To <= origin+int64(len(block)) {
+	for n < len(records) && records[n].From >= records[max(n-1, 0)].From && records[n].To <= origin+int64(len(block)) {
 		n++
 	}
-	return appendRecords(dst, block, origin, records[:n], func(int, int) bool { return true })
+	v := verifiedMemory{log: l, mem: block, origin: origin}
+	return appendRecords(dst, block, origin, records[:v.records(records[:n])], v.covers)
 }
 
 // prefetched is how many records the processor is made to load before they are copied. One by one, it would wait for the memory at each.
 const prefetched = 32
 
 // appendRecords appends the first records that begin in mem, which lies at a position, as far as they can be read there, and returns their
-// number. resident, unless it is nil, reports whether a base may be touched.
-func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, resident func(at, size int) bool) (out []byte, n int) {
+// number. usable, unless it is nil, reports whether a base is in memory and intact.
+func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, usable func(at, size int) bool) (out []byte, n int) {
 	var expander packed.Expander
 	from, to, base := 0, 0, -1 // classic neighbours are copied in one piece
 	for ; n < len(records); n++ {
@@ -143,8 +138,8 @@ func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, re
 			continue
 		}
 		dst, from = append(dst, mem[from:to]...), to
-		if next := at - packed.Distance(mem[at:]); next != base && resident != nil {
-			if base = next; base < 0 || !baseIsResident(mem, base, at, resident) {
+		if next := at - packed.Distance(mem[at:]); next != base && usable != nil {
+			if base = next; base < 0 || !baseIsUsable(mem, base, at, usable) {
 				break
 			}
 		}
@@ -157,10 +152,10 @@ func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, re
 	return append(dst, mem[from:to]...), n
 }
 
-func baseIsResident(mem []byte, base, member int, resident func(at, size int) bool) bool {
-	if !resident(base, sizeBytes) {
+func baseIsUsable(mem []byte, base, member int, usable func(at, size int) bool) bool {
+	if !usable(base, sizeBytes) {
 		return false
 	}
 	size, err := message.RecordSize(mem[base:member])
-	return err == nil && resident(base, size)
+	return err == nil && usable(base, size)
 }

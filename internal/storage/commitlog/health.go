@@ -45,7 +45,13 @@ func (l *Log) Health() Health {
 	h := &l.repairs
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return Health{LostBytes: l.DamagedBytes(), Repairs: h.count, RepairedBytes: h.bytes, Recent: slices.Clone(h.recent)}
+	health := Health{LostBytes: l.DamagedBytes(), Repairs: h.count, RepairedBytes: h.bytes, Recent: slices.Clone(h.recent)}
+	for _, f := range l.damage.findings() {
+		if health.PendingBytes += int64(f.size()); health.PendingSince.IsZero() || f.since.Before(health.PendingSince) {
+			health.PendingSince = f.since
+		}
+	}
+	return health
 }
 
 // recordRepair logs and counts a repair.

@@ -73,7 +73,7 @@ func (m *Importer) Import(from *gob.Decoder) error {
 // Complete checks, after the last import, that the log ends with a whole entry, and returns the end position.
 func (m *Importer) Complete() (message.Position, error) {
 	if m.verified != m.end {
-		return 0, m.damage("the frame's length exceeds the log")
+		return 0, m.damage(beyondTail)
 	}
 	return m.end, nil
 }

@@ -39,8 +39,11 @@ type Log struct {
 
 	lastMade   atomic.Pointer[segment]  // for DiskBytes: the segment made ahead is not in the table
 	unfinished atomic.Pointer[recovery] // for which the disk has taken no writes yet; see resume
-	damaged    atomic.Pointer[[]Span]   // in order, apart; see MarkDamaged
-	repairs    repairHistory
+
+	sums         sumTable
+	lastVerified atomic.Pointer[summer] // where a reader's verification of frames has ended
+	damage       damageList
+	repairs      repairHistory
 
 	// syncMu is held by Sync while the disk works (that is what it is for: one sync at a time, and none beside a cut). Lock order: syncMu, tableMu.
 	syncMu  sync.Mutex
@@ -64,6 +67,8 @@ type tailState struct {
 
 	last, lastWritten entryID // the newest entry that is sealed, or written
 	lastTime          int64
+
+	sums summer // of the sealed frames
 }
 
 // entryID is the Raft term and index of an entry; index 0 means unknown.
@@ -91,7 +96,8 @@ func Open(opts Options) (*Log, error) {
 		return nil, fmt.Errorf("make the log's directory: %w", err)
 	}
 	opts.RingBytes = 1 << bits.Len(uint(opts.RingBytes-1))
-	l := &Log{opts: opts}
+	l := &Log{opts: opts, sums: opts.Cache.sums.newTable()}
+	l.damage.found, l.damage.repairing = make(chan struct{}, 1), make(chan struct{}, 1)
 	if err := l.takeLock(); err != nil && !errors.Is(err, ErrFull) {
 		return nil, err
 	}
@@ -243,6 +249,8 @@ func (l *Log) Close() error {
 	}
 	l.syncMu.Lock() // a Sync that runs ends first
 	defer l.syncMu.Unlock()
+	l.dropMu.Lock() // and so does the write of a repair
+	defer l.dropMu.Unlock()
 	if l.ring != nil {
 		errs = append(errs, l.ring.close())
 	}

@@ -33,6 +33,8 @@ type lyingDisk struct {
 type inode struct {
 	pages map[int64][]byte // on the disk
 	dirty map[int64]bool   // written since the last sync, be it one that failed
+	// failures counts the syncs that have failed. As on Linux, each file that is open meanwhile reports that at its next sync.
+	failures int
 }
 
 func newLyingDisk() *lyingDisk {
@@ -110,7 +112,7 @@ func (d *lyingDisk) file(name string, f vfs.File, fresh bool) vfs.File {
 	if d.names[name] == nil || fresh {
 		d.names[name], d.moved = &inode{pages: map[int64][]byte{}, dirty: map[int64]bool{}}, true
 	}
-	return &lyingFile{File: f, disk: d, inode: d.names[name]}
+	return &lyingFile{File: f, disk: d, inode: d.names[name], reported: d.names[name].failures}
 }
 
 type lyingFile struct {
@@ -118,6 +120,8 @@ type lyingFile struct {
 	disk  *lyingDisk
 	inode *inode
 	at    int64 // of Write
+
+	reported int // of the inode's failures
 }
 
 func (f *lyingFile) Write(p []byte) (int, error) {
@@ -142,6 +146,10 @@ func (f *lyingFile) SyncData() error {
 	defer f.disk.mu.Unlock()
 	defer clear(f.inode.dirty)
 	if f.disk.fails() {
+		f.inode.failures++
+	}
+	if f.reported < f.inode.failures {
+		f.reported = f.inode.failures
 		return syscall.EIO
 	}
 	for no := range f.inode.dirty {

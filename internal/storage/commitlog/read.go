@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,29 +10,32 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Read appends n bytes from a position on to dst, from the ring, a map of the page cache, or the disk, for which it waits. On an error dst
-// is returned as it was. Errors: [ErrDropped], [ErrBeyondTail], [ErrDamaged], [ErrClosed] or the disk's. Any goroutine may call it.
+// Read appends n verified bytes from a position on to dst, from the ring, a map of the page cache, or the disk, for which it waits. On an
+// error dst is returned as it was. Errors: [ErrDropped], [ErrBeyondTail], [ErrRepairing], [ErrDamaged], [ErrClosed] or the disk's. Any
+// goroutine may call it.
 func (l *Log) Read(dst []byte, pos message.Position, n int) ([]byte, error) {
-	if err := l.checkIntact(pos, n); err != nil {
-		return dst, err
-	}
-	return l.readIntact(dst, pos, n)
+	return l.readAll(dst, pos, n, l.readIntact)
 }
 
-// ReadDamaged is Read of bytes that may be marked as damaged, for reports of what is lost.
+// readAll is Read with a function that is like Log.readIntact.
+func (l *Log) readAll(dst []byte, pos message.Position, n int, read readFunc) (out []byte, err error) {
+	for out = dst; err == nil; {
+		done := len(out) - len(dst)
+		if out, err = read(out, pos+message.Position(done), n-done); err == nil && len(out)-len(dst) == n {
+			break
+		}
+	}
+	if err = cmp.Or(l.checkIntact(pos, n), err); err != nil {
+		return dst, err
+	}
+	return out, nil
+}
+
+// ReadDamaged is Read without verification, for reports of what is lost.
 func (l *Log) ReadDamaged(pos message.Position, n int) ([]byte, error) { return l.read(nil, pos, n) }
 
 // read is Read of bytes that are verified afterwards. A damaged block of a compressed segment reads as zeros.
 func (l *Log) read(dst []byte, pos message.Position, n int) ([]byte, error) {
-	return l.readRange(dst, pos, n, false)
-}
-
-// readIntact is read that fails at such a block, and marks it as damaged.
-func (l *Log) readIntact(dst []byte, pos message.Position, n int) ([]byte, error) {
-	return l.readRange(dst, pos, n, true)
-}
-
-func (l *Log) readRange(dst []byte, pos message.Position, n int, intact bool) ([]byte, error) {
 	if out, ok := l.ring.copyOut(dst, pos, n); ok {
 		return out, nil
 	}
@@ -41,27 +45,13 @@ func (l *Log) readRange(dst []byte, pos message.Position, n int, intact bool) ([
 	out := slices.Grow(dst, n)
 	for n > 0 {
 		part, err := l.readPart(out, pos, n)
-		switch {
-		case err == nil:
-		case !errors.Is(err, errBadBlock):
+		if err != nil && !errors.Is(err, errBadBlock) {
 			return dst, err
-		case intact:
-			return dst, l.markBlock(pos)
 		}
 		k := len(part) - len(out)
 		out, pos, n = part, pos+message.Position(k), n-k
 	}
 	return out, nil
-}
-
-// markBlock marks the block of a compressed segment that contains pos as damaged, and returns the error for the reader.
-func (l *Log) markBlock(pos message.Position) error {
-	from := pos - message.Position(int64(pos)%l.opts.SegmentBytes%blockBytes)
-	if !l.IsDamaged(pos, 1) {
-		l.opts.Log.Error("the disk has damaged a block of a compressed segment: consumers do not get its messages", "file", l.pathOf(pos), "position", int64(from))
-	}
-	l.MarkDamaged(Span{from, min(from+blockBytes, l.segmentAfter(pos+1))})
-	return l.checkIntact(pos, 1)
 }
 
 // readable says why a range cannot be read.
@@ -218,6 +208,8 @@ func (s *segment) residentMap(off, n int64) *pagecache.Map {
 	return m
 }
 
+const beyondTail = "the frame's length exceeds the log"
+
 // FrameAt reads and verifies the frame at a position. The payload is the caller's. Damage is a [*CorruptError]. Any goroutine may call it.
 func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 	b, err := l.read(nil, pos, HeaderSize)
@@ -226,6 +218,9 @@ func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 	}
 	remaining := int64(l.segmentAfter(pos+1) - pos)
 	h, why := checkHeader(b, pos, remaining)
+	if why == "" && h.Kind != KindPad && h.end() > l.Tail() {
+		why = beyondTail
+	}
 	if why == "" && h.Kind != KindPad {
 		if b, err = l.read(b[:0], pos, h.Size); err != nil {
 			return Frame{}, err
@@ -238,9 +233,14 @@ func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 		why = checkSupported(&h, b)
 	}
 	if why != "" {
-		return Frame{}, &CorruptError{File: l.pathOf(pos), Position: pos, Why: why}
+		return Frame{}, l.corrupt(pos, why)
 	}
 	return Frame{Header: h, Payload: b[HeaderSize:]}, nil
+}
+
+// corrupt returns the error for a position at which no intact frame begins. A repair finds out whether that is damage, or a wrong position.
+func (l *Log) corrupt(pos message.Position, why string) error {
+	return &CorruptError{File: l.pathOf(pos), Position: pos, Why: why, state: l.Suspect(pos)}
 }
 
 // pathOf returns the name of the file that contains pos, for error messages.
@@ -270,7 +270,7 @@ func (l *Log) Iterate(from message.Position, fn func(Frame) error) error {
 			return err
 		}
 		if why != "" {
-			return &CorruptError{File: l.pathOf(pos), Position: pos, Why: why}
+			return l.corrupt(pos, why)
 		}
 		pos = f.end()
 		if f.Kind == KindPad {
@@ -320,6 +320,9 @@ func (w *window) frame(pos message.Position, remaining int64) (f Frame, why stri
 		return f, why, nil
 	}
 	if h.Kind != KindPad {
+		if h.end() > w.limit {
+			return f, beyondTail, nil
+		}
 		if b, err = w.bytes(pos, h.Size); err != nil {
 			return f, "", err
 		}

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,24 +19,19 @@ const (
 )
 
 // ReadRecord is Read for the record at a position, in the classic encoding. n is the size of that, or at most [MaxHead] for its beginning.
-// A packed record that does not have the size is marked as damaged. Any goroutine may call it.
+// Any goroutine may call it.
 func (l *Log) ReadRecord(dst []byte, pos message.Position, n int) ([]byte, error) {
 	if err := l.checkIntact(pos, 1); err != nil {
 		return dst, err
 	}
 	out, err := l.readRecord(dst, pos, n, l.readIntact)
-	if n > MaxHead && errors.Is(err, ErrDamaged) { // the record, or its base, reaches into a damaged block
+	if n > MaxHead && errors.Is(err, ErrDamaged) && !l.IsDamagedRecord(pos) { // its base is lost
 		l.MarkDamaged(Span{pos, pos + 1})
 	}
 	if err != packed.ErrMalformed { //nolint:errorlint // it is not wrapped
 		return out, err
 	}
-	if n <= MaxHead { // the position may be one that a client has made up
-		return dst, fmt.Errorf("position %d of %s: %w", pos, l.pathOf(pos), err)
-	}
-	l.MarkDamaged(Span{pos, pos + 1})
-	l.opts.Log.Error("the disk has damaged a packed message: consumers do not get it", "file", l.pathOf(pos), "position", int64(pos))
-	return dst, fmt.Errorf("%w: position %d of %s: %w", ErrDamaged, pos, l.pathOf(pos), err)
+	return dst, fmt.Errorf("position %d of %s: %w", pos, l.pathOf(pos), err) // the bytes are intact, so the position or the size is wrong
 }
 
 // ResidentRecord reports whether the record at a position can be read without the disk. Any goroutine may call it.
@@ -53,8 +49,8 @@ func (l *Log) clip(pos message.Position, n int) int {
 	return max(int(min(pos+message.Position(n), l.Tail(), l.segmentAfter(pos+1))-pos), 1)
 }
 
-// readRecord appends the first n bytes of a record, with a function that is like Log.read.
-func (l *Log) readRecord(dst []byte, pos message.Position, n int, read func([]byte, message.Position, int) ([]byte, error)) ([]byte, error) {
+// readRecord appends the first n bytes of a record, with a function that is like Log.readIntact.
+func (l *Log) readRecord(dst []byte, pos message.Position, n int, read readFunc) ([]byte, error) {
 	if n <= 0 {
 		return read(dst, pos, n)
 	}
@@ -65,7 +61,7 @@ func (l *Log) readRecord(dst []byte, pos message.Position, n int, read func([]by
 	stored := out[len(dst):]
 	if !packed.IsMember(stored) {
 		if len(stored) < n {
-			return read(dst, pos, n) // for its error
+			return dst, cmp.Or(l.readable(pos, n), packed.ErrMalformed) // no record exceeds its frame
 		}
 		return out, nil
 	}
@@ -96,7 +92,7 @@ func isWhole(record []byte) bool {
 }
 
 // readBase reads the base of the member at a position.
-func (l *Log) readBase(scratch *buffers.Set, member message.Position, distance int, read func([]byte, message.Position, int) ([]byte, error)) (base packed.Base, _ error) {
+func (l *Log) readBase(scratch *buffers.Set, member message.Position, distance int, read readFunc) (base packed.Base, _ error) {
 	if distance == 0 || int64(distance) > int64(member)%l.opts.SegmentBytes {
 		return base, packed.ErrMalformed
 	}
@@ -104,6 +100,9 @@ func (l *Log) readBase(scratch *buffers.Set, member message.Position, distance i
 	stored, err := read(scratch.Take(distance)[:0], pos, sizeBytes)
 	if err != nil {
 		return base, err
+	}
+	if len(stored) < sizeBytes {
+		return base, packed.ErrMalformed
 	}
 	if stored, err = read(stored[:0], pos, int(min(binary.BigEndian.Uint32(stored), uint32(distance)))); err != nil {
 		return base, err

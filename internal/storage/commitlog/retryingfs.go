@@ -49,18 +49,19 @@ func (f *retryingFile) ReadAt(b []byte, off int64) (int, error) {
 	}
 	forget := pagecache.Uncached(f.File, off, int64(len(b)))
 	defer forget()
-	n, err := f.readWithRetries(b, off)
+	n, err := f.readWithRetries(b, off, retryPauses)
 	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
 	}
-	for at := 0; at < len(b); {
+	for at, pauses := 0, retryPauses; at < len(b); {
 		page := b[at:min(len(b), at+pageBytes-int((off+int64(at))%pageBytes))]
-		n, err := f.readWithRetries(page, off+int64(at))
+		n, err := f.readWithRetries(page, off+int64(at), pauses)
 		if errors.Is(err, io.EOF) {
 			return at + n, err
 		}
 		if err != nil {
 			clear(page)
+			pauses = retryPauses[:1] // the error is not one that passes in a moment
 			if f.disk.Unreadable != nil {
 				f.disk.Unreadable(f.path, off+int64(at), err)
 			}
@@ -71,8 +72,8 @@ func (f *retryingFile) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // readWithRetries reads, and tries it again a few times.
-func (f *retryingFile) readWithRetries(b []byte, off int64) (n int, err error) {
-	for _, pause := range retryPauses {
+func (f *retryingFile) readWithRetries(b []byte, off int64, pauses []time.Duration) (n int, err error) {
+	for _, pause := range pauses {
 		time.Sleep(pause)
 		if n, err = f.File.ReadAt(b, off); err == nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 			break

@@ -1,6 +1,9 @@
 package commitlog
 
 import (
+	"bytes"
+	"time"
+
 	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
@@ -66,7 +69,14 @@ func prefetchHeads(mem []byte, origin message.Position, first, end int, at func(
 
 // view calls read with the beginning of a range, as far as that lies in the mapped ring or in the page cache of one segment; or not at all.
 func (l *Log) view(from, to message.Position, read func(mem []byte)) {
-	if l.ring.view(from, to, read) || l.readable(from, 1) != nil {
+	if !l.ring.view(from, to, read) {
+		l.viewCached(from, to, read)
+	}
+}
+
+// viewCached is view without the ring.
+func (l *Log) viewCached(from, to message.Position, read func(mem []byte)) {
+	if l.readable(from, 1) != nil {
 		return
 	}
 	s, err := l.pin(from)
@@ -82,22 +92,26 @@ func (l *Log) view(from, to message.Position, read func(mem []byte)) {
 	}
 }
 
-// AppendRun appends the bytes of a run, if they are in memory. Any goroutine may call it.
+// AppendRun appends the bytes of a run, if they are in memory and intact. Any goroutine may call it.
 func (l *Log) AppendRun(dst []byte, r Run) (_ []byte, ok bool) {
-	dst, err := l.readResident(dst, r.Position, r.Bytes)
+	dst, err := l.readAll(dst, r.Position, r.Bytes, l.readResident)
 	return dst, err == nil
 }
 
-// A Loan is a range of committed bytes in a segment file. The file stays open until Close, even if retention deletes it. Any goroutine may
-// use it.
+// A Loan is a range of committed bytes in a segment file. The file stays open until Close, even if retention deletes it. One goroutine at
+// a time may use it.
 type Loan struct {
 	log          *Log
 	segment      *segment
 	fd           int
 	offset, size int64
+	verified     time.Time // when the page cache was seen to have the right bytes
 }
 
-// Lend lets the kernel send bytes of one frame from the page cache. It returns nil if they are not there. Any goroutine may call it.
+// loanTrust is how long verified pages are assumed to stay in the page cache, so that they cannot have come from the disk again.
+const loanTrust = 100 * time.Millisecond
+
+// Lend lets the kernel send bytes of one frame from the page cache. It returns nil unless they are there and verified. Any goroutine may call it.
 func (l *Log) Lend(pos message.Position, n int) *Loan {
 	s, err := l.pin(pos)
 	if err != nil {
@@ -116,12 +130,39 @@ func (l *Log) Lend(pos message.Position, n int) *Loan {
 // Range says where the bytes are.
 func (o *Loan) Range() (fd int, offset, size int64) { return o.fd, o.offset, o.size }
 
-// Resident reports whether the page cache has the bytes, or had them a moment ago.
-func (o *Loan) Resident() bool { return o.segment.residentMap(o.offset, o.size) != nil }
+// Resident reports whether the page cache has the right bytes, or had them a moment ago.
+func (o *Loan) Resident() bool {
+	m := o.segment.residentMap(o.offset, o.size)
+	if m == nil || time.Since(o.verified) < loanTrust {
+		return m != nil
+	}
+	intact := false
+	m.Read(func(mem []byte) {
+		start := o.segment.start
+		v := verifiedMemory{log: o.log, mem: mem[:min(o.segment.end(), max(o.log.Written(), start+message.Position(o.offset+o.size)))-start], origin: int64(start)}
+		intact = v.covers(int(o.offset), int(o.size))
+	})
+	if intact {
+		o.verified = time.Now()
+	}
+	return intact
+}
 
-// Load reads the bytes into the page cache again. It waits for the disk.
-func (o *Loan) Load() {
-	o.log.Fetch(1, func(int) (message.Position, int) { return o.segment.start + message.Position(o.offset), int(o.size) }, 0)
+// Load reads the bytes into the page cache again, and verifies them. It waits for the disk. After an error they must not be sent.
+func (o *Loan) Load() error {
+	pos := o.segment.start + message.Position(o.offset)
+	b := make([]byte, o.size)
+	return AwaitRepairs(func() error {
+		o.log.Fetch(1, func(int) (message.Position, int) { return pos, len(b) }, 0)
+		if err := o.segment.readAt(b, o.offset); err != nil || o.Resident() { // also if retention has deleted the segment
+			return err
+		}
+		original, err := o.log.Read(nil, pos, len(b))
+		if err == nil && !bytes.Equal(b, original) { // the ring has them
+			err = o.log.suspect(pos)
+		}
+		return err
+	})
 }
 
 // Close ends the loan.

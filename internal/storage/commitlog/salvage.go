@@ -57,6 +57,15 @@ func (f *Frame) Saved() iter.Seq2[Span, *message.Record] {
 	}
 }
 
+// unsaved returns the parts of a frame with [FlagLost] that are no salvaged message.
+func (f *Frame) unsaved() (spans []Span) {
+	from := f.Position
+	for s := range f.Saved() {
+		spans, from = append(spans, Span{from, s.From}), s.To
+	}
+	return slices.DeleteFunc(append(spans, Span{from, f.end()}), func(s Span) bool { return s.From == s.To })
+}
+
 // salvage returns where the whole messages of a gap lie.
 func (f *finder) salvage(g *Gap) (saved []Span, err error) {
 	var whole []remnant

@@ -137,11 +137,7 @@ func (s *scanner) frame(off int64) (f Frame, why string, unsupported bool, err e
 	if f.Header, why = checkHeader(b, pos, remaining); why != "" {
 		return f, why, false, nil
 	}
-	n := f.Size
-	if f.Kind == KindPad {
-		n = HeaderSize
-	}
-	if b, err = s.bytes(off, n); err != nil {
+	if b, err = s.bytes(off, f.stored()); err != nil {
 		return f, "", false, err
 	}
 	if why = checkSum(&f.Header, b); why != "" {
@@ -173,7 +169,8 @@ func (s *scanner) nextFrame(off int64) (f Frame, found bool, err error) {
 		if err != nil {
 			return f, false, err
 		}
-		at, plausible := s.nextHeader(b, off)
+		i, plausible := nextHeader(b, 0, s.seg.start+message.Position(off), s.seg.end())
+		at := int64(i)
 		if plausible {
 			f, why, _, err := s.frame(off + at)
 			if err != nil || why == "" {
@@ -188,9 +185,9 @@ func (s *scanner) nextFrame(off int64) (f Frame, found bool, err error) {
 	return f, false, nil
 }
 
-// nextHeader looks in the window b, which lies at off, for a header that belongs where it is. Without one, it returns where to go on.
-func (s *scanner) nextHeader(b []byte, off int64) (at int64, plausible bool) {
-	i := 0
+// nextHeader looks from b[i] on for a header that belongs where it is. b lies at pos, in a segment that ends at end. Without a header, it
+// returns where to go on.
+func nextHeader(b []byte, i int, pos, end message.Position) (at int, plausible bool) {
 	for i+HeaderSize <= len(b) {
 		k := bytes.Index(b[i+atMagic:], frameMagic)
 		if k < 0 {
@@ -199,13 +196,14 @@ func (s *scanner) nextHeader(b []byte, off int64) (at int64, plausible bool) {
 		if i += k; i+HeaderSize > len(b) {
 			break
 		}
-		candidate := off + int64(i)
-		if _, why := checkHeader(b[i:], s.seg.start+message.Position(candidate), s.seg.size-candidate); why == "" && hasMagic(b[i:]) {
-			return int64(i), true
+		if candidate := pos + message.Position(i); hasMagic(b[i:]) && readHeader(b[i:]).Position == candidate {
+			if _, why := checkHeader(b[i:], candidate, int64(end-candidate)); why == "" {
+				return i, true
+			}
 		}
 		i++
 	}
-	return int64(len(b) - HeaderSize + 1), false // the window that follows repeats what may be a header's beginning
+	return len(b) - HeaderSize + 1, false // the window that follows repeats what may be a header's beginning
 }
 
 // skipHole advances off past a hole in the file.

@@ -34,7 +34,12 @@ func (s *Shard) Has(m Mark) (bool, error) {
 	if m.Position >= s.Applied() {
 		return false, nil
 	}
-	switch f, err := s.log.FrameAt(m.Position); {
+	var f commitlog.Frame
+	err := commitlog.AwaitRepairs(func() (err error) {
+		f, err = s.log.FrameAt(m.Position)
+		return err
+	})
+	switch {
 	case m.Position < s.log.Start():
 		return true, nil
 	case errors.As(err, new(*commitlog.CorruptError)), errors.Is(err, commitlog.ErrBeyondTail): // no frame begins there
@@ -47,6 +52,17 @@ func (s *Shard) Has(m Mark) (bool, error) {
 // ReadFrames returns verified frames of one segment between two positions: about limit bytes, one frame at least. It skips what retention
 // has deleted.
 func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte, err error) {
+	err = commitlog.AwaitRepairs(func() (err error) {
+		frames, err = s.readFrames(from, to, limit)
+		return err
+	})
+	if err != nil && s.insideFrame(from) {
+		err = ErrInsideFrame
+	}
+	return frames, err
+}
+
+func (s *Shard) readFrames(from, to message.Position, limit int) (frames []byte, err error) {
 	for to = min(to, s.Applied()); ; {
 		if from = max(from, s.log.Start()); from >= to {
 			return nil, nil
@@ -69,13 +85,9 @@ func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte,
 		if err == nil || errors.Is(err, errFound) {
 			return frames, nil
 		}
-		if s.log.Start() > from {
-			continue
+		if s.log.Start() <= from {
+			return nil, err
 		}
-		if len(frames) == 0 && s.insideFrame(from) {
-			err = ErrInsideFrame
-		}
-		return nil, err
 	}
 }
 
@@ -103,7 +115,7 @@ func (s *Shard) EndAt(from message.Position, ms int64) (message.Position, error)
 	if from >= applied {
 		return from, nil
 	}
-	err := s.log.Iterate(from, func(f commitlog.Frame) error {
+	each := func(f commitlog.Frame) error {
 		if f.Time > ms {
 			return errFound
 		}
@@ -111,7 +123,8 @@ func (s *Shard) EndAt(from message.Position, ms int64) (message.Position, error)
 			return errFound
 		}
 		return nil
-	})
+	}
+	err := commitlog.AwaitRepairs(func() error { return s.log.Iterate(from, each) })
 	if errors.Is(err, errFound) {
 		err = nil
 	}

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/packed"
@@ -14,19 +15,19 @@ import (
 // leastCheck is how many bytes a round over the log takes the time for, however small the log is: an idle server is woken seldom.
 const leastCheck = 512 << 20
 
-// Check scrubs the log in the background, repeatedly and at Options.CheckRate, until ctx ends. It repairs damage where the original bytes
-// are known. Other damage is reported, and reads of it fail with [commitlog.ErrDamaged].
+// Check scrubs the log in the background, repeatedly and at Options.CheckRate, until ctx ends. It treats damage as
+// [commitlog.Log.Repair] does.
 func (s *Shard) Check(ctx context.Context) error {
 	if s.opts.CheckRate <= 0 {
 		return nil
 	}
-	c := &checker{shard: s, ctx: ctx, rate: s.opts.CheckRate, told: map[message.Position]bool{}}
+	c := &checker{shard: s, ctx: ctx, rate: s.opts.CheckRate}
 	for {
 		err := c.round()
 		if ctx.Err() != nil || errors.Is(err, errClosed) {
 			return nil
 		}
-		if err != nil {
+		if err != nil && !s.failsForGood(err) {
 			s.opts.Log.Warn("the log could not be checked; it is tried again", "dir", s.opts.Dir, "error", err)
 		}
 		if c.wait(max(leastCheck-c.read, c.rate)) != nil {
@@ -37,7 +38,7 @@ func (s *Shard) Check(ctx context.Context) error {
 
 // CheckNow is one round of Check, as fast as the disk is, and returns the messages that are lost.
 func (s *Shard) CheckNow(ctx context.Context) ([]Lost, error) {
-	c := &checker{shard: s, ctx: ctx, told: map[message.Position]bool{}}
+	c := &checker{shard: s, ctx: ctx}
 	err := c.round()
 	return c.lost, err
 }
@@ -52,14 +53,17 @@ type checker struct {
 	rate  int64 // bytes a second; 0: no limit
 	read  int64 // in this round
 	owed  int64 // bytes whose time is still to be waited for
-	told  map[message.Position]bool
 	lost  []Lost
 }
 
 // round checks the whole log.
 func (c *checker) round() error {
 	c.read, c.lost = 0, nil
-	return c.shard.log.Check(commitlog.Checker{Pace: c.pace, Sound: soundFrame, Found: c.found})
+	return c.shard.log.Check(c.ctx, c.callbacks())
+}
+
+func (c *checker) callbacks() commitlog.Checker {
+	return commitlog.Checker{Pace: c.pace, Sound: soundFrame, Replicas: c.shard.replicas, Found: c.found}
 }
 
 // pace waits after what may be read in a second.
@@ -97,13 +101,12 @@ func (c *checker) sleep(n int64) error {
 	}
 }
 
-// found tells of a damaged part of the log, and says what of it must not be read: all that does not prove to be whole.
+// found tells of a damaged part of the log that no replica has, and says what of it must not be read: all that does not prove to be whole.
 func (c *checker) found(d commitlog.Damage) []commitlog.Span {
 	s, bad := c.shard, unproven(d)
 	lost := c.missing(d, bad)
 	c.lost = append(c.lost, lost...)
-	if !c.told[d.From] {
-		c.told[d.From] = true
+	if _, told := s.logRepair.reported.LoadOrStore(d.Span, true); !told {
 		s.opts.Log.Error("the disk has damaged a part of the log: consumers do not get the messages in it, and get all others",
 			"file", d.File, "position", int64(d.From), "bytes", int64(d.To-d.From), "lost", DescribeLost(lost), "reason", d.Why,
 			"do", "check the disk; nothing else is needed for now. To take the damage out of the log, stop the server and run: metaq log repair "+s.opts.Dir)
@@ -127,7 +130,7 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 		}
 	}
 	end := min(s.log.Synced(), d.To+damageContextBytes)
-	fs := &commitlog.RetryingFS{FS: s.opts.FS, Pace: c.pace}
+	fs := &commitlog.RetryingFS{FS: s.opts.FS, Pace: func(int) error { return c.ctx.Err() }} // unpaced, because readers wait
 	err := commitlog.Walk(s.opts.FS.PathJoin(s.opts.Dir, "log"), fs, max(0, d.From-damageContextBytes), func(_ string, f commitlog.Frame) error {
 		if f.Position >= d.To {
 			damaged()
@@ -154,10 +157,17 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 // errWalked ends a walk.
 var errWalked = errors.New("enough was read")
 
-// unproven returns the spans of a damaged part that are not provably intact records. A record is intact if its position and body are right,
-// and if it is confirmed by a packed record's check, by a following record or by readable commands. If nothing follows, the damage may have
-// begun in the record's properties, which have no checksum.
+// unproven returns the spans of a damaged part that are not provably intact records. The position and the body of an intact record are
+// right, and a packed record's check or the log's checksums from before the damage confirm the rest. Where the log has no such checksums, a
+// following record or readable commands have to do: without them the damage may have begun in the properties, which have no checksum.
 func unproven(d commitlog.Damage) (bad []commitlog.Span) {
+	for frame := range d.Frames() { // what shows in one frame explains nothing about another
+		bad = append(bad, unprovenInFrame(frame)...)
+	}
+	return bad
+}
+
+func unprovenInFrame(d commitlog.Damage) (bad []commitlog.Span) {
 	var all []packed.Remnant
 	bases := map[message.Position]bool{}
 	for r := range packed.Remnants(d.Bytes, d.From, 0, len(d.Bytes)) {
@@ -166,26 +176,24 @@ func unproven(d commitlog.Damage) (bad []commitlog.Span) {
 			bases[r.Base] = true
 		}
 	}
-	from, seen := d.From, false // seen: where the damage is
-	add := func(to message.Position) {
-		if to > from {
-			bad = append(bad, commitlog.Span{From: from, To: to})
-		}
-	}
+	seen, end := false, d.From // seen: where the damage is
 	for i := range all {
 		r := &all[i]
-		whole := r.CheckBody() == nil
-		seen = seen || !whole || r.Position != from && r.Position != d.From+commitlog.HeaderSize
-		if whole && (r.Member || bases[r.Position] || i+1 < len(all) && all[i+1].Position == r.End() || soundCommands(d.Bytes[r.End()-d.From:])) {
-			add(r.Position)
-			from = r.End()
+		seen = seen || r.CheckBody() != nil || r.Position != end && r.Position != d.From+commitlog.HeaderSize
+		end = r.End()
+	}
+	seen = seen || d.Bytes != nil && !soundCommands(d.Bytes[end-d.From:])
+	from := d.From
+	for i := range all {
+		r := &all[i]
+		span := commitlog.Span{From: r.Position, To: r.End()}
+		proven := r.Member || bases[r.Position] || slices.ContainsFunc(d.Intact, func(s commitlog.Span) bool { return s.From <= span.From && span.To <= s.To })
+		followed := i+1 < len(all) && all[i+1].Position == r.End() || soundCommands(d.Bytes[r.End()-d.From:])
+		if r.CheckBody() == nil && (proven || seen && followed && !slices.ContainsFunc(d.Changed, span.Overlaps)) {
+			bad, from = append(bad, commitlog.Span{From: from, To: r.Position}), r.End()
 		}
 	}
-	if d.Bytes == nil || !seen && soundCommands(d.Bytes[from-d.From:]) { // it is in what nothing proves
-		return []commitlog.Span{d.Span}
-	}
-	add(d.From + message.Position(len(d.Bytes)))
-	return bad
+	return slices.DeleteFunc(append(bad, commitlog.Span{From: from, To: d.To}), func(s commitlog.Span) bool { return s.From == s.To })
 }
 
 // damaged takes a damaged part, of which some spans are bad and the rest are whole records.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,6 +61,21 @@ func TestOfADamagedEntryTheWholeMessagesAreKept(t *testing.T) {
 			require.Equal(t, c.lost, lost)
 		})
 	}
+}
+
+func TestDamageToPropertiesIsNotExplainedByOtherDamage(t *testing.T) {
+	b, at := damagedFrame()
+	span := func(from, to int) commitlog.Span {
+		return commitlog.Span{From: 5000 + message.Position(from), To: 5000 + message.Position(to)}
+	}
+	copy(b[at[1]-3:], "XX") // the properties of the first record
+	next := commitlog.Frame{Header: commitlog.Header{Kind: commitlog.KindMessages, Position: span(0, len(b)).To, Size: 100}, Payload: make([]byte, 44)}
+	both := next.Append(slices.Clone(b))
+	require.Equal(t, []commitlog.Span{span(0, len(b)), span(len(b), len(both))}, unproven(commitlog.Damage{Span: span(0, len(both)), Bytes: both}), "in the next frame")
+
+	copy(b[at[2]+90:], "XX") // the body of the third
+	d := commitlog.Damage{Span: span(0, len(b)), Bytes: b, Changed: []commitlog.Span{span(0, at[1]), span(at[2], len(b))}, Intact: []commitlog.Span{span(at[1], at[2])}}
+	require.Equal(t, d.Changed, unproven(d), "in the same frame")
 }
 
 func TestAFrameIsSoundAsItWasWritten(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -49,7 +50,12 @@ func (s *Shard) fetch(b *Batch, needs []message.Position) {
 		slices.Sort(needs)
 		cold := slices.DeleteFunc(slices.Compact(needs), s.log.ResidentRecord)
 		for budget := s.maxFrame(); len(cold) > 0 && budget > 0; cold = cold[1:] {
-			if record, err := s.readRecord(nil, cold[0]); err == nil { // else the tail says what is wrong
+			var record []byte
+			read := func() (err error) {
+				record, err = s.readRecord(nil, cold[0])
+				return err
+			}
+			if commitlog.AwaitRepairs(read) == nil { // else the tail says what is wrong
 				b.earlier = append(b.earlier, earlier{cold[0], record})
 				budget -= len(record)
 			}

@@ -221,7 +221,7 @@ func eachCopied(r kv.Reader, from, to message.Position, f func(owner uint64, pos
 }
 
 func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
-	if k.stays(entry.Location{Position: pos, Size: size}) {
+	if pos >= k.done || k.stays(entry.Location{Position: pos, Size: size}) {
 		return nil
 	}
 	if why := checkRecord(k.record, pos); why != nil {
@@ -238,13 +238,13 @@ func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
 	return err
 }
 
-// stays reads a record, and reports whether its segment has to stay because it cannot be read now. What is known to be damaged reads as
+// stays reads a record, and reports whether its segment has to stay because it cannot be read now. What no replica has intact reads as
 // nothing.
 func (k *keeper) stays(at entry.Location) bool {
 	var err error
 	for wait := 10 * time.Millisecond; ; wait *= 10 { // most such errors are over soon
-		k.record, err = k.s.log.ReadRecord(k.record[:0], at.Position, int(at.Size))
-		if err == nil || errors.Is(err, commitlog.ErrDamaged) || wait > time.Second {
+		k.record, err = k.s.readNeeded(k.record[:0], at)
+		if err == nil || errors.Is(err, commitlog.ErrDamaged) || errors.Is(err, commitlog.ErrRepairing) || wait > time.Second {
 			break
 		}
 		<-time.After(wait)

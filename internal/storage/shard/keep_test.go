@@ -172,7 +172,7 @@ func TestDamagedRecordIsGivenUpByName(t *testing.T) {
 	require.NoError(t, r.Close())
 	f, err := mem.OpenReadWrite(first, vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("P"), int64(at.Position)+int64(bytes.Index(raw, []byte("precious"))))
+	_, err = f.WriteAt([]byte("PRE"), int64(at.Position)+int64(bytes.Index(raw, []byte("precious"))))
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/base/packed"
@@ -223,6 +224,9 @@ func (s *Shard) foldBehind(f *commitlog.Frame, n *parsedFrame) (commands []byte,
 // readFrame reads an entry; the frame is valid until the next call.
 func (s *Shard) readFrame(e raftlog.Entry) (commitlog.Frame, error) {
 	frame, err := s.log.Read(s.tail.read[:0], e.Position, e.Size)
+	if errors.Is(err, commitlog.ErrRepairing) {
+		frame, err = s.awaitFrame(e)
+	}
 	if err != nil {
 		return commitlog.Frame{}, err
 	}

@@ -86,6 +86,7 @@ type Shard struct {
 	closed      chan struct{}
 
 	snapshotPins snapshotPins
+	logRepair    logRepair
 }
 
 // Open opens a shard: it recovers the log, loads the views' checkpoint and folds the rest.
@@ -107,6 +108,7 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 		return nil, rec, errors.Join(fmt.Errorf("open shard %s: %w", o.Dir, err), s.closeParts())
 	}
 	s.closing.Go(s.runTail)
+	s.closing.Go(s.repairLog)
 	if o.Manual {
 		s.completeBackupStore()
 	} else {

@@ -256,8 +256,9 @@ func (s suite) TestDamagedMessagesAreGivenUpAlone(t *testing.T) {
 			f.b.Shard().Log().MarkDamaged(commitlog.Span{From: message.Position(at), To: message.Position(at) + 1})
 		})
 	})
-	t.Run("one bit of the body", func(t *testing.T) {
+	t.Run("three bytes of the body", func(t *testing.T) {
 		s.givenUpAlone(t, func(f *failing, at int64, body string) {
+			f.b.Shard().SetPeers(func() []shard.Peer { return nil }) // no other replica has the message
 			file, err := f.fs.OpenReadWrite(f.b.Shard().Log().Segments()[0].Path, vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
 			record := make([]byte, 200)
@@ -265,7 +266,7 @@ func (s suite) TestDamagedMessagesAreGivenUpAlone(t *testing.T) {
 			require.NoError(t, err)
 			n := bytes.Index(record, []byte(body))
 			require.Positive(t, n)
-			_, err = file.WriteAt([]byte{body[0] ^ 1}, at+int64(n))
+			_, err = file.WriteAt([]byte("XXX"), at+int64(n))
 			require.NoError(t, err)
 			require.NoError(t, file.Close())
 		})

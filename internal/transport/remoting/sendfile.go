@@ -5,7 +5,8 @@ type FileRange interface {
 	Range() (fd int, offset, size int64)
 	// Resident reports whether the range can be sent without the disk. If not, Load is called on a goroutine of its own.
 	Resident() bool
-	Load()
+	// Load fails if the range must not be sent any more. The session is closed then.
+	Load() error
 	Close()
 }
 

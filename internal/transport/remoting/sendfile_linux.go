@@ -51,11 +51,13 @@ func (l *loop) load(s *Session) {
 	f := r.list[0].FileRange
 	r.loading = true
 	l.srv.wg.Go(func() {
-		f.Load()
+		err := f.Load()
 		resume := func() {
 			r.loading, r.list[0].loaded = false, true
 			if s.files != r {
 				f.Close()
+			} else if err != nil {
+				l.end(s, err, true)
 			}
 		}
 		if !s.Run(resume) {

@@ -4,6 +4,8 @@ package remoting
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -23,6 +25,7 @@ type lender struct {
 	content []byte
 	open    atomic.Int64 // ranges
 	cold    atomic.Bool
+	damaged atomic.Bool
 	loading chan chan struct{} // a load ends when the channel that it sends is closed
 }
 
@@ -35,10 +38,14 @@ func (r lentRange) Range() (int, int64, int64) { return int(r.file.Fd()), r.offs
 func (r lentRange) Resident() bool             { return !r.cold.Load() }
 func (r lentRange) Close()                     { r.open.Add(-1) }
 
-func (r lentRange) Load() {
+func (r lentRange) Load() error {
 	done := make(chan struct{})
 	r.loading <- done
 	<-done
+	if r.damaged.Load() {
+		return errors.New("damaged")
+	}
+	return nil
 }
 
 const lentBytes = 700 << 10
@@ -113,6 +120,19 @@ func TestARangeThatHasLeftThePageCacheHoldsUpOnlyItsSession(t *testing.T) {
 	close(first)
 	close(second)
 	l.requireAnswer(t, &frameReader{conn: patient}, 1, nil)
+	eventually(t, func() bool { return l.open.Load() == 0 }, "all ranges are closed")
+}
+
+func TestARangeThatCannotBeLoadedIsNotSent(t *testing.T) {
+	l, ts := startLender(t, Options{})
+	l.cold.Store(true)
+	l.damaged.Store(true)
+	conn := ts.dial()
+	_, err := conn.Write(request(codeEcho, 1, nil))
+	require.NoError(t, err)
+	close(wait(t, l.loading))
+	got, _ := io.ReadAll(conn) // the connection may be reset
+	require.NotContains(t, string(got), string(l.content[1<<10:][:16]))
 	eventually(t, func() bool { return l.open.Load() == 0 }, "all ranges are closed")
 }
 

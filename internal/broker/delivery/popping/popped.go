@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/metaqio/metaq/internal/broker/delivery/match"
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -176,7 +178,7 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 			continue
 		}
 		g.records[i], err = s.store.AppendRecordsIn(permit, nil, g.entries[p.at:p.end], false)
-		if p.Void = store.IsGone(err); err != nil && !p.Void {
+		if p.Void = g.leavesOut(err); err != nil && !p.Void {
 			return err
 		}
 		switch {
@@ -195,6 +197,12 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 	return s.store.Do(ctx, gone...)
 }
 
+// leavesOut reports whether the answer goes without a record that has failed with an error. One that waits for its repair comes again when
+// its lease ends, but no later message of an ordered pop may overtake it.
+func (g *Popped) leavesOut(err error) bool {
+	return store.IsGone(err) || errors.Is(err, commitlog.ErrRepairing) && !g.Order && !g.fifo
+}
+
 // loadIntact reduces a part to the records that can be read. The others are reported when their leases end.
 func (s *Service) loadIntact(permit *diskbudget.Permit, g *Popped, part int) error {
 	p, end := &g.Parts[part], g.Parts[part].at
@@ -203,7 +211,7 @@ func (s *Service) loadIntact(permit *diskbudget.Permit, g *Popped, part int) err
 		switch with, err := s.store.AppendRecordsIn(permit, g.records[part], g.entries[i:i+1], false); {
 		case err == nil:
 			g.records[part], g.entries[end], g.offsets[end], end = with, g.entries[i], g.offsets[i], end+1
-		case !store.IsGone(err):
+		case !g.leavesOut(err):
 			return err
 		}
 	}

@@ -118,6 +118,9 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 	case len(found) == 0 || errors.Is(err, commitlog.ErrDropped): // retention is taking them away
 		q.setRemoved(&a.Result)
 		return nil
+	case errors.Is(err, commitlog.ErrDamaged):
+		a.repeat()
+		return nil
 	case err != nil:
 		return fmt.Errorf("filter messages: %w", err)
 	}
@@ -171,10 +174,20 @@ func (p *Pass) readCold() (err error) {
 		q.setRemoved(&a.Result)
 		return nil
 	}
+	if errors.Is(err, commitlog.ErrDamaged) {
+		a.repeat()
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("cold pull: %w", err)
 	}
 	return nil
+}
+
+// repeat has the client pull from the same offset again. A message has just turned out to be lost, and the next pull leaves it out.
+func (a *Pulled) repeat() {
+	a.pass.picker.Entries, a.records = nil, nil
+	a.picked(a.pull.Offset)
 }
 
 // confirm takes the messages out of the answer if the consumer has lost its right to them, or its lock, while they were read.

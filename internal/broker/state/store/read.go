@@ -16,7 +16,8 @@ import (
 )
 
 // AppendRecords appends the records of entries. Hot reads take only what is in
-// memory or in the page cache, and answer ErrCold for anything else. Others are charged to the server's account of disk reads.
+// memory or in the page cache, and answer ErrCold for anything else. Others are charged to the server's account of disk reads,
+// and wait a while for the repair of damage.
 func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
 	return s.AppendRecordsIn(nil, dst, entries, hot)
 }
@@ -44,7 +45,11 @@ func (s *Store) AppendRecordsIn(permit *diskbudget.Permit, dst []byte, entries [
 		return dst, nil
 	}
 	for _, e := range entries {
-		out, err := log.ReadRecord(dst, e.Position, int(e.Size))
+		var out []byte
+		err := commitlog.AwaitRepairs(func() (err error) {
+			out, err = log.ReadRecord(dst, e.Position, int(e.Size))
+			return err
+		})
 		if errors.Is(err, commitlog.ErrDropped) {
 			out, err = s.readDropped(permit, dst, e)
 		}

@@ -2,8 +2,10 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -69,7 +71,8 @@ func (s *Store) VerifiedRecord(e queue.Entry) (message.Record, error) {
 
 // IsGone reports whether a read error is permanent, so that a retry is useless.
 func IsGone(err error) bool {
-	return errors.Is(err, commitlog.ErrDamaged) || errors.Is(err, commitlog.ErrDropped) || errors.Is(err, message.ErrMalformed) || errors.Is(err, message.ErrShort)
+	return slices.ContainsFunc([]error{commitlog.ErrDamaged, commitlog.ErrDropped, message.ErrMalformed, message.ErrShort, packed.ErrMalformed},
+		func(permanent error) bool { return errors.Is(err, permanent) })
 }
 
 // unreadableError returns the error for a client whose request names the position of an unreadable record.
