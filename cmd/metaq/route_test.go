@@ -243,6 +243,34 @@ func TestABindingStopsWithTheRightsOfItsCreator(t *testing.T) {
 	r.requireBodies("audit", "first second third")
 }
 
+func TestAChangeOfRightsNamesTheBindingsThatItStops(t *testing.T) {
+	r, _ := startRouteRig(t, "audit")
+	r.run("route exchange create orders --type fanout", "route bind exchange:orders audit --name anonymous")
+	r.refuses("access enable", "binding anonymous")
+	r.flags = r.asAdministrator()
+	r.run("route unbind anonymous --yes")
+	key := " --access-key shop --secret-key-file " + r.saved(r.ok("access user add shop --role service --pub audit"+r.flags))
+	r.run("access rule set shop Exchange:orders --actions sub", "access enable --force")
+	r.ok("route bind exchange:orders audit --name b" + key)
+
+	r.run("access rule delete shop Topic:audit")
+	r.until("access denied"+r.flags, "binding b")
+	code, _, said := metaq(append(strings.Fields("access user remove shop --yes"+r.flags), "-s", r.server)...)
+	require.Zero(t, code, said)
+	require.Regexp(t, `(?s)route update b --adopt.*exchange:orders → audit.*user removed`, said)
+
+	r.refuses("route publish orders --body kept", "dead-letter resend --group METAQ_BINDING_b")
+	r.until("alarm list"+r.flags, "binding-dead-letters")
+	r.run("route update b --adopt", "dead-letter resend --group METAQ_BINDING_b --from earliest --yes")
+	r.requireBodies("audit", "kept")
+}
+
+func TestALimitThatIsNearlyReachedRaisesAnAlarm(t *testing.T) {
+	r, _ := startRouteRig(t, "a b c d e f g h", metaqtest.Setting("max-topics", "10"))
+	r.run("group create billing") // with its retry topic
+	r.until("alarm list", "The limit max-topics is used to 9 of 10")
+}
+
 func TestBindingsEndWithTheirTopics(t *testing.T) {
 	r, s := startRouteRig(t, "orders audit")
 	r.run("route bind orders audit --name b --paused")

@@ -80,11 +80,15 @@ groups:
         expr: max by (job, binding) (metaq_binding_stopped) > 0
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "The copies of binding {{ $labels.binding }} wait; run metaq route list."}
+        annotations: {summary: "Binding {{ $labels.binding }} does not deliver; run metaq route list."}
       - alert: MetaQBindingNearRetention
         expr: max by (job, binding) (metaq_binding_retention_use_ratio) > 0.5
         labels: {severity: critical}
         annotations: {summary: "Retention may soon delete messages that binding {{ $labels.binding }} has not forwarded; run metaq route list."}
+      - alert: MetaQLimitNear
+        expr: max by (job, limit) (metaq_capacity_used / (metaq_capacity_limit > 0)) > 0.8
+        labels: {severity: warning}
+        annotations: {summary: "The limit {{ $labels.limit }} is nearly reached; run metaq alarm list."}
       - alert: MetaQDelayedMessagesLate
         expr: metaq_timer_overdue_seconds > 10
         for: 5m

@@ -31,6 +31,9 @@ func (n *Server) prepareAuthentication(ctx context.Context, values map[string]st
 func latestDenial(b *broker.Broker) string {
 	for _, d := range b.Denials() {
 		if d.Enforced && d.User != "" && time.Since(d.Last) < time.Minute {
+			if d.Binding != "" {
+				return fmt.Sprintf("binding %s of %s: %s", d.Binding, d.User, d.Reason)
+			}
 			return fmt.Sprintf("%s at %s: %s", d.User, d.Address, d.Reason)
 		}
 	}

@@ -53,7 +53,7 @@ func (n *Server) openAPI() {
 	n.openSpool()
 	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool, MayUseSequences: n.mayUseSequences, Log: n.log})
 	messages := messaging.New(gate, n.manage, n.browse)
-	n.openQueues(gate, n.openRouting(messages))
+	n.openQueues(gate, n.openRouting(gate, messages))
 	n.openProtocols(gate)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	n.backups = n.openBackups()

@@ -82,7 +82,7 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	}
 	node.Spool, node.Bindings = n.spool.Sample(), n.forwarder.Sample()
 	if counts != nil { // else the disk hangs
-		node.Standby = n.standby()
+		node.Standby, node.Capacities = n.standby(), n.capacities()
 	}
 	connections := n.connections()
 	node.Usage, node.Connections = n.opts.Usage.Read(), -connections.Peers
@@ -102,6 +102,18 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 		node.Readings = append(node.Readings, &sample.Reading{At: time.Now(), Replica: sample.Replica{Shard: shard, Failure: why}})
 	}
 	return node
+}
+
+// capacities returns the counts that have a limit, as this node's replicas have them.
+func (n *Server) capacities() []sample.Capacity {
+	list := append(n.routing.Capacities(), n.access.Capacity())
+	for b := range n.eachBroker {
+		g, c := b.Gauges(), b.Config()
+		list = append(append(list, b.Registry.Capacities()...),
+			sample.Capacity{Name: "max-timers", Of: "shard " + c.Name, Used: int64(g.Timers), Limit: int64(c.MaxTimers)},
+			sample.Capacity{Name: "max-transactions", Of: "shard " + c.Name, Used: int64(g.Transactions), Limit: int64(c.MaxTransactions)})
+	}
+	return sample.Fullest(list)
 }
 
 func (n *Server) askNode(ctx context.Context, m noderecord.Member) sample.Node {

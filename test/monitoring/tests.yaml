@@ -64,7 +64,22 @@ tests:
         alertname: MetaQBindingStopped
         exp_alerts:
           - exp_labels: {severity: critical, job: metaq, binding: eu}
-            exp_annotations: {summary: "The copies of binding eu wait; run metaq route list."}
+            exp_annotations: {summary: "Binding eu does not deliver; run metaq route list."}
+
+  - name: a count fires at once near its limit, unless that is 0
+    interval: 1m
+    input_series:
+      - {series: 'metaq_capacity_used{job="metaq",instance="n1",limit="max-topics"}', values: 80 81}
+      - {series: 'metaq_capacity_limit{job="metaq",instance="n1",limit="max-topics"}', values: 100 100}
+      - {series: 'metaq_capacity_used{job="metaq",instance="n1",limit="max-timers"}', values: 1 1}
+      - {series: 'metaq_capacity_limit{job="metaq",instance="n1",limit="max-timers"}', values: 0 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: MetaQLimitNear, exp_alerts: []}
+      - eval_time: 1m
+        alertname: MetaQLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, job: metaq, limit: max-topics}
+            exp_annotations: {summary: "The limit max-topics is nearly reached; run metaq alarm list."}
 
   - name: a binding fires at once when half of the retention is used on any node
     interval: 1m

@@ -94,6 +94,7 @@ var queueAnomalies = []anomaly{
 		misses: misses{"later": forks(shardB, 20, 21), "a power cut": loses(shardB, 5, 6), "a timer of the topic": both(forks(shardB, 5, 6), func(s *script) { s.first().typed = false })},
 	},
 	{name: "exclusive queue that stays", rule: "temporary", play: leavesQueue(exclusiveQueue, exclusiveQueue, exclusiveQueue), misses: misses{"a takeover": forks(shardA, 0, 9)}},
+	{name: "retry topic that stays", rule: "temporary", play: leavesQueue(exclusiveQueue, "%RETRY%"+exclusiveQueue), misses: misses{"a takeover": forks(shardA, 10, 11)}},
 	{name: "queue whose declaration had no answer", rule: "temporary", play: leavesQueue("", exclusiveQueue), misses: misses{"a takeover": forks(shardA, 0, 9)}},
 	{
 		name: "topic of a lost queue", rule: "temporary", play: leavesQueue(exclusiveQueue, exclusiveQueue), why: salvagedCopy, cause: forks(shardA, 1, 2),

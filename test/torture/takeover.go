@@ -164,7 +164,7 @@ func (d *drill) deleteAdoptedTemporaryQueues() bool {
 	api := d.administratorAPI()
 	api.Address, api.Timeout = d.asked, commandTime
 	for _, topic := range slices.DeleteFunc(slices.Clone(d.record.Adopted), func(name string) bool { return !isTemporaryQueue(name) }) {
-		for _, path := range []string{"/groups/" + url.PathEscape(topic), "/topics/" + url.PathEscape(topic)} {
+		for _, path := range []string{"/groups/" + url.PathEscape(topic) + "?topics=true", "/topics/" + url.PathEscape(topic)} {
 			d.log("%s deletes the adopted %s", d.name, path)
 			if !d.until("delete "+path, func() error {
 				return ignoreStatus(api.Do(d.ctx, http.MethodDelete, path, nil, nil), http.StatusNotFound)

@@ -97,11 +97,11 @@ func (c *checker) checkKept(use *event, until time.Duration, deleted bool) {
 	}
 }
 
-// awaitNoTemporaryQueues requires that the topics and groups of all temporary queues go.
+// awaitNoTemporaryQueues requires that the topics, retry topics and groups of all temporary queues go.
 func awaitNoTemporaryQueues(a *actor) {
 	open := []violation{{rule: "liveness", text: "cannot list the topics and groups"}}
 	for began := a.now(); !a.overdue(began); {
-		topics, noTopics := a.listNames("/topics")
+		topics, noTopics := a.listNames("/topics?system=true")
 		groups, noGroups := a.listNames("/groups")
 		if noTopics == nil && noGroups == nil {
 			var c *checker
@@ -139,6 +139,9 @@ func (a *actor) listNames(collection string) (names []string, _ error) {
 func (c *checker) checkLeftOver(topics, groups []string) {
 	uses := c.disturbances.where(func(e *event) bool { return e.kind == operation && e.feature == temporaryName })
 	names := slices.Concat(topics, groups)
+	for i, name := range names { // a retry or dead-letter topic stands for its queue
+		names[i] = strings.TrimPrefix(strings.TrimPrefix(name, "%RETRY%"), "%DLQ%")
+	}
 	for _, use := range uses {
 		waits := strings.HasPrefix(use.note, autoDeletePrefix)
 		if use.note == "" || waits && use.outcome != succeeded {

@@ -4,6 +4,9 @@ import "github.com/metaqio/metaq/internal/broker/support/config"
 
 // checkAuthenticated is Check for a server that requires or observes authentication, and for a strict identity.
 func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) error {
+	if id.Granted && (action == Send || action == Connect) { // a transaction asks for both
+		return nil
+	}
 	enforced := s.Authentication == config.AuthenticationRequired || id.isStrict()
 	if !enforced || id.User != "" && id.Key == "" {
 		if err := s.checkRoleAndAddress(id, action, on); err != nil {

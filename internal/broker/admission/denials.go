@@ -39,6 +39,9 @@ type objection struct {
 // refusal returns the error for the client, with advice. It must not reveal which users exist.
 func (o objection) refusal(id *Identity) *refusal.Error {
 	switch {
+	case o.cause == NoCredentials && id.Binding != "":
+		next := "`metaq route update " + id.Binding + " --adopt` lets it act with your rights"
+		return &refusal.Error{Reason: refusal.Unauthenticated, Setting: "require-authentication", Next: next, Text: "its creator had no credentials, which this server requires: " + next}
 	case o.cause == NoCredentials:
 		const next = "give the client a user's name as its access key, and a secret from `metaq access key create`; for the metaq command, use `metaq login`"
 		return &refusal.Error{Reason: refusal.Unauthenticated, Setting: "require-authentication", Next: next, Text: "this server requires credentials, and the request has none: " + next}
@@ -72,6 +75,7 @@ type Denial struct {
 	Address  netip.Addr `json:"address"`
 	User     string     `json:"user,omitempty" doc:"Whom the client is, or claims to be if that user exists."`
 	Protocol string     `json:"protocol"`
+	Binding  string     `json:"binding,omitempty"`
 	Reason   string     `json:"reason"`
 	Enforced bool       `json:"enforced" doc:"False: the requests were served, because require-authentication is observe."`
 	Count    int64      `json:"count"`
@@ -96,6 +100,7 @@ type Denials struct {
 type denialKey struct {
 	from           netip.Addr
 	user, protocol string
+	binding        string
 	name           uint64 // a hash
 	cause          Cause
 	verbs          verbs
@@ -119,14 +124,14 @@ func (d *Denials) add(id *Identity, o objection, enforced bool) {
 	} else {
 		d.Observed[o.cause].Add(1)
 	}
-	key := denialKey{id.Addr.Addr().Unmap(), cmp.Or(id.User, id.Claimed), id.Protocol, maphash.Bytes(nameSeed, o.right.name), o.cause, o.right.verbs, o.right.kind, enforced}
+	key := denialKey{cmp.Or(id.From, id.Addr.Addr()).Unmap(), cmp.Or(id.User, id.Claimed), id.Protocol, id.Binding, maphash.Bytes(nameSeed, o.right.name), o.cause, o.right.verbs, o.right.kind, enforced}
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	row := d.rows[key]
 	if row == nil {
 		d.evictIfFull()
-		row = &Denial{Address: key.from, User: key.user, Protocol: key.protocol, Reason: o.refusal(id).Text, Enforced: enforced, First: now}
+		row = &Denial{Address: key.from, User: key.user, Protocol: key.protocol, Binding: key.binding, Reason: o.refusal(id).Text, Enforced: enforced, First: now}
 		d.rows[key] = row
 	}
 	row.Count++

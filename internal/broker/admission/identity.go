@@ -23,6 +23,11 @@ type Identity struct {
 	Strict bool `json:",omitempty"`
 	// From replaces Addr for rules with sources. A binding has the address of its creator there.
 	From netip.Addr `json:",omitzero"`
+	// Binding names the binding that acts with the rights of User.
+	Binding string `json:",omitempty"`
+	// Granted says that the right to send was checked when a binding or a dead-letter exchange was made, and is not checked again. User
+	// then only counts for rate limits.
+	Granted bool `json:",omitempty"`
 }
 
 // ServerIdentity is the identity with which the server acts by itself.

@@ -9,7 +9,7 @@ const (
 	STOMP      = "stomp"
 	HTTP       = "http"       // the API and the console
 	Monitoring = "monitoring" // the pages beside the metrics, for a caller without credentials
-	Binding    = "binding"    // a binding, with the rights of its creator
+	Binding    = "binding"    // a binding or a dead-letter exchange
 	Delay      = "delay"      // a delayed exchange, with the rate limits of the publisher
 
 	// Server is the server itself. The names after it are those of its tasks, which the audit trail shows.

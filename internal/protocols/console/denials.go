@@ -38,9 +38,10 @@ func (v *view) changeMode() (*action, error) {
 	change := manage.AuthenticationChange{Mode: v.Param("mode"), Force: v.On("force")}
 	return &action{
 		title: v.T("Change mode"), back: at("keys", "denials"), danger: true, undo: v.T("Choose the old mode again."),
-		effect: v.T("Counts at once on all nodes. Observe first, and require authentication when no client would be refused."),
+		effect:  v.T("Counts at once on all nodes. Observe first, and require authentication when no client would be refused."),
+		preview: v.dependents(v.Queues.DependentsOfOpenAccess(v.caller, manage.Paging{})),
 		fields: []ui.Field{
-			v.Choice("Mode", "mode", now.Mode, v.NamedOptions(modeTitles, "false", "observe", "true")...), v.Toggle("Also if active clients will be refused", "force", false),
+			v.Choice("Mode", "mode", now.Mode, v.NamedOptions(modeTitles, "false", "observe", "true")...), v.Toggle("Also if active clients will be refused, or bindings will stop", "force", false),
 		},
 		do: func() error { return v.Manage.SetAuthentication(v.ctx, v.caller, change) },
 	}, err
@@ -61,7 +62,11 @@ func (v *view) denials() (*ui.Page, error) {
 		if d.Enforced {
 			result = v.Badge(ui.Bad, "Refused")
 		}
-		t.Add(v.When(d.Last), kit.Mono(d.Address).WithNote(d.User), result.WithNote(d.Protocol), kit.Number(d.Count), kit.Prose(v.withShownNames(d.Reason)))
+		client := kit.Mono(d.Address)
+		if d.Binding != "" {
+			client = kit.Text(d.Binding).To(bindingAt(d.Binding))
+		}
+		t.Add(v.When(d.Last), client.WithNote(d.User), result.WithNote(d.Protocol), kit.Number(d.Count), kit.Prose(v.withShownNames(d.Reason)))
 	}
 	p := v.accessPage("The clients that were refused in the last day, or would have been. A restart or a new leader begins the list again.")
 	p.Refresh = kit.Refresh

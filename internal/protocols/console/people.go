@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 var roles = map[string]kit.Phrase{"service": "Service", "viewer": "Viewer", "developer": "Developer", "operator": "Operator", "administrator": "Administrator"}
@@ -106,7 +107,8 @@ func (v *view) removeUser() (*action, error) {
 	return v.confirmByName(&action{
 		title: v.T("Remove"), subject: v.name(), back: at("people"),
 		effect: v.T("Removes the user with all sessions, tokens, keys and rules."), undo: v.T("Add the user again. Password and tokens will be new."),
-		do: func() error { return v.Access.RemoveUser(v.ctx, v.caller, v.name()) },
+		preview: v.dependents(v.Queues.DependentsOfUser(v.caller, v.name(), manage.Paging{})),
+		do:      func() error { return v.Access.RemoveUser(v.ctx, v.caller, v.name()) },
 	}), nil
 }
 

@@ -159,9 +159,13 @@ func (v *view) binding() (*ui.Page, error) {
 	if b.Problem != "" {
 		p.Add(ui.Notice{Tone: bindingTones[b.State], Title: v.T(bindingStates[b.State]), Text: names.ShownInText(b.Problem)})
 	}
+	creator := v.Fact("Acts with the rights of", kit.Text(b.Creator))
+	if b.Declared {
+		creator = v.Fact("Declared by", kit.Text(b.Creator))
+	}
 	facts := ui.Facts{
 		v.Fact("State", v.bindingState(&b)), v.Fact("Source", v.nodeLink(b.From)), v.Fact("Destination", v.nodeLink(b.To)),
-		v.Fact("Filter", kit.Mono(b.Filter.String())), v.Fact("Acts with the rights of", kit.Text(b.Creator)), v.Fact("Created", v.When(b.Created)),
+		v.Fact("Filter", kit.Mono(b.Filter.String())), creator, v.Fact("Created", v.When(b.Created)),
 		v.Fact("Copies", kit.Figure(kit.Rate(b.Rate))), v.Fact("Dead letters", v.bindingLetters(&b)),
 	}
 	if b.From.IsTopic() {

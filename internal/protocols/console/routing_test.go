@@ -194,6 +194,7 @@ func TestTheOwnerOfADestinationAgrees(t *testing.T) {
 	li.act("messages/send", "topic", "of-li", "body", "agreed")
 	mei.await("messages?topic=of-mei", "agreed")
 
+	require.Regexp(t, "Made with the rights that end.*offer of-li of-mei Stops", root.get("people/li/remove").text())
 	root.act("people/li/remove", "confirm", "li")
 	mei.await(page, "Stopped.*li.*State Stopped")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 )
 
@@ -23,6 +24,16 @@ func (a *API) queueRoutes(r routes) {
 	route(r, "POST /queues/{queue}/purge", "purge-queue", "Drop the ready messages of a queue", func(ctx context.Context, c *broker.Caller, in *DeclaredQueue) (queues.Purged, error) {
 		return s.Purge(ctx, c, in.Host, in.Name)
 	})
+	route(r, "GET /users/{user}/dependents", "list-user-dependents", "List what a user's removal concerns", func(_ context.Context, c *broker.Caller, in *struct {
+		User string `path:"user"`
+		manage.Paging
+	}) (manage.Page[queues.Dependent], error) {
+		return s.DependentsOfUser(c, in.User, in.Paging)
+	})
+	route(r, "GET /access/dependents", "list-access-dependents", "List what required authentication concerns",
+		func(_ context.Context, c *broker.Caller, p *manage.Paging) (manage.Page[queues.Dependent], error) {
+			return s.DependentsOfOpenAccess(c, *p)
+		})
 	routeNoContent(r, "DELETE /queues/{queue}", "delete-queue", "Delete a queue with its messages and bindings", func(ctx context.Context, c *broker.Caller, in *struct {
 		DeclaredQueue
 		queues.Conditions

@@ -50,7 +50,7 @@ func (a *API) routingRoutes(r routes) {
 	op.Metadata = map[string]any{messageSizeFactor: 2} // base64 and JSON add overhead
 	huma.Register(r.API, op, a.publish)
 	responses := r.OpenAPI().Paths[op.Path].Post.Responses
-	responses["207"] = &huma.Response{Description: "Some copies are not stored", Content: responses["200"].Content}
+	responses["207"] = &huma.Response{Description: "Some copies are not in their topics", Content: responses["200"].Content}
 	a.bindingRoutes(r)
 }
 

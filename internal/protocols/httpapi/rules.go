@@ -139,6 +139,8 @@ var routeRules = map[string]routeRule{
 	"GET /keys":                      {action: admission.View, resource: admission.User, repeatable: true},
 	"GET /rules":                     {action: admission.View, resource: admission.User, repeatable: true},
 	"GET /users/{user}/why":          {action: admission.View, resource: admission.User, repeatable: true},
+	"GET /users/{user}/dependents":   {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /access/dependents":         {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /access/mode":               {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /access/denials":            {action: admission.View, resource: admission.Client, repeatable: true},
 	"POST /services":                 {action: admission.ChangeKeys, resource: admission.User},

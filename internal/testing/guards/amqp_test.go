@@ -188,7 +188,10 @@ func (c *cell) explained(err error) error {
 }
 
 func (c *cell) publishOverAMQP(as credential, exchange string) error {
-	return c.explained(c.overAMQP(as, func(a amqpConn) error { return a.publishConfirmed(exchange) }))
+	if err := c.overAMQP(as, func(a amqpConn) error { return a.publishConfirmed(exchange) }); err != nil {
+		return c.explained(err)
+	}
+	return c.withheld()
 }
 
 func amqpWay(id wire.MethodID, variant string, traits trait, needs right, prepare func(*cell), act func(*cell) error) *way {
@@ -213,6 +216,9 @@ func amqpStores() []*way {
 		amqpWay(wire.IDBasicPublish, "without confirms", stores, publish, nothing, byUser(amqpConn.publishUnconfirmed)),
 		amqpWay(wire.IDTxCommit, "", stores, publish, nothing, byUser(amqpConn.publishInTransaction)),
 		amqpWay(wire.IDBasicPublish, "to an exchange", routed|publishes, publish, boundByRoot, func(c *cell) error { return c.publishOverAMQP(c.as, c.name) }),
+		amqpWay(wire.IDBasicPublish, "", withholds|routes|namesExchange|publishes, publish, pausedByRoot, func(c *cell) error {
+			return c.overAMQP(c.as, func(a amqpConn) error { return a.publishConfirmed(c.name) })
+		}).with("to a paused binding", isWithheld),
 		amqpWay(wire.IDQueueBind, "", routed|binds, transform, withExchange, func(c *cell) error {
 			if err := c.askOverAMQP(c.as, c.queueBinding()); err != nil {
 				return err
@@ -313,7 +319,7 @@ func deadLettering(variant string, traits trait, exchange func(*cell) string) *w
 			wire.Field{Name: "x-dead-letter-routing-key", Value: wire.StringValue(c.name)})
 		return c.askOverAMQP(c.as, m)
 	}
-	return amqpWay(wire.IDBasicReject, variant, traits|stores|routes|waits|uncounted, deadLetter, func(c *cell) {
+	return amqpWay(wire.IDBasicReject, variant, traits|stores|routes|ofQueue|waits|uncounted, deadLetter, func(c *cell) {
 		if !c.column.waiting {
 			c.refusal = declare(c)
 		}
@@ -341,6 +347,8 @@ func (a amqpConn) reject() (refusal error) {
 	a.eventually("the dead letter", func() bool {
 		if a.find(message.DLQTopic(side)) {
 			refusal = fmt.Errorf("%w: it is a dead letter of the group", errNotAccepted)
+		} else {
+			refusal = a.withheld()
 		}
 		return refusal != nil || a.lists("/topics/{topic}/messages", a.body())
 	})

@@ -41,7 +41,7 @@ func delayWays() []*way {
 		amqpWay(wire.IDBasicPublish, "to a delayed exchange", routed|publishes, publish, func(c *cell) { c.must("", bind(c, root)) }, func(c *cell) error {
 			return c.publishDelayed(c.as)
 		}),
-		amqpWay(wire.IDQueueBind, "from a delayed exchange, before the guard", routed|waits|uncounted, transform, func(c *cell) {
+		amqpWay(wire.IDQueueBind, "from a delayed exchange, before the guard", routed|ofQueue|waits|uncounted, transform, func(c *cell) {
 			if c.column.waiting {
 				close(c.withdrawn)
 			} else {

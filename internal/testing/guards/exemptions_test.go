@@ -49,7 +49,13 @@ var exemptions = []exemption{
 		columns: []*column{withoutConsent, rateLimit}, any: forwards, guard: "The consent of a topic's owner, rate limits", requests: "The source of a binding",
 		why: "The right to read it is enough. Copies count for the limits of their destination.",
 	}, {
-		columns: []*column{keyRevoked, tokenRevoked}, any: routes, guard: "A revoked key or token", requests: "A binding, or a queue with a dead-letter exchange, that was created with it",
+		columns: []*column{ruleRemoved, keyRevoked, userRemoved}, any: ofQueue, guard: "A right that ends later", requests: "Declared bindings and dead-letter exchanges",
+		why: "They belong to their queue.",
+	}, {
+		columns: []*column{readOnly, sizeLimit, rateLimit, unapproved}, any: withholds, guard: "The limits of a topic", requests: "A paused binding's dead letters",
+		why: "Only an administrator resends them.",
+	}, {
+		columns: []*column{keyRevoked, tokenRevoked}, any: routes, guard: "A revoked key or token", requests: "A binding that was created with it",
 		why: "It acts with the rights of the user, and stops when those end.",
 	}, {
 		columns: []*column{topicDenied}, any: publishes, guard: "A rule for the topic", requests: "Publishing to an exchange",

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -163,13 +165,35 @@ func (c *cell) publishClassic(as credential) error {
 	return cmp.Or(json.Unmarshal(answer.Body, &p), refusalOf(&p))
 }
 
-// publishing is two ways: the user publishes through a binding of root, and root through one of the user.
+// withheld returns the cause if the cell's message is a dead letter of a binding.
+func (c *cell) withheld() error {
+	var page manage.Page[browse.Message]
+	c.set("GET", "/messages?key={id}", nil, &page)
+	for _, m := range page.Items {
+		if _, ok := letters.BindingOf(strings.TrimPrefix(m.Topic, message.DLQPrefix)); ok {
+			return fmt.Errorf("it is a dead letter: %s", m.Properties[message.PropertyError])
+		}
+	}
+	return nil
+}
+
+func isWithheld(c *cell) bool { return c.withheld() != nil && !isStored(c) }
+
+func pausedByRoot(c *cell) {
+	c.must("", via(-1, ownExchange, ownTopic).bind(c, routing.BindRequest{Paused: true}))
+}
+
+// publishing is three ways: the user publishes to a paused binding of root and through an active one, and root through one of the user.
 func publishing(entry string, request func(*cell, credential) error) []*way {
 	const traits = stores | routes | namesExchange
 	prepare := func(ofUser int) func(*cell) {
 		return func(c *cell) { c.refusal = via(ofUser, ownExchange, ownTopic).bind(c, routing.BindRequest{}) }
 	}
 	return []*way{
+		{
+			entry: entry, variant: "to a paused binding", traits: withholds | routes | namesExchange | publishes, needs: publish, prepare: pausedByRoot,
+			act: func(c *cell) (string, error) { return "", request(c, c.as) }, effect: isWithheld,
+		},
 		{entry: entry, traits: traits | publishes, needs: publish, prepare: prepare(-1), act: func(c *cell) (string, error) { return "", request(c, c.as) }},
 		{entry: entry, variant: "through the user's binding", traits: traits, needs: forward, prepare: prepare(0), act: func(c *cell) (string, error) {
 			if c.refusal != nil {

@@ -30,14 +30,15 @@ type trait uint32
 
 const (
 	// Each way has one of these.
-	stores   trait = 1 << iota // a new message
-	delivers                   // to a group
-	shows                      // to a person or a tool
-	settles                    // a client acknowledges, commits, recalls or gives back
-	moves                      // an operator resets, resends or decides
-	copies                     // a shard's data
-	forwards                   // a binding takes messages out of the topic
-	declares                   // a client creates or deletes a queue
+	stores    trait = 1 << iota // a new message
+	delivers                    // to a group
+	shows                       // to a person or a tool
+	settles                     // a client acknowledges, commits, recalls or gives back
+	moves                       // an operator resets, resends or decides
+	copies                      // a shard's data
+	forwards                    // a binding takes messages out of the topic
+	declares                    // a client creates or deletes a queue
+	withholds                   // a paused binding stores a copy as its dead letter
 
 	namesGroup   // the request, or the topic that it reads, is about the cell's group
 	ofGroup      // its message is a dead letter
@@ -55,6 +56,7 @@ const (
 	reports         // it says why a message has failed
 	routes          // it has bindings, for which the cell gets a second topic
 	binds           // its binding is created under the guard
+	ofQueue         // its binding or dead-letter exchange is declared by a client
 	namesExchange
 	publishes // through another user's binding
 	creates   // a topic and a group

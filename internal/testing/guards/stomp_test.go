@@ -87,8 +87,11 @@ func stompStores() []*way {
 	return []*way{
 		stompWay(frame.Send, "", stores, publish, asQueue, stompAct(func(s stompConn) (string, error) { return "", s.store("/queue/" + s.name) })),
 		stompWay(frame.Send, "to an exchange", routed|publishes, publish, boundByRoot, stompAct(func(s stompConn) (string, error) {
-			return "", s.store("/exchange/" + s.name)
+			return "", cmp.Or(s.store("/exchange/"+s.name), s.withheld())
 		})),
+		stompWay(frame.Send, "", withholds|routes|namesExchange|publishes, publish, pausedByRoot, stompAct(func(s stompConn) (string, error) {
+			return "", s.store("/exchange/" + s.name)
+		})).with("to a paused binding", isWithheld),
 		stompWay(frame.Commit, "", stores, publish, nothing, stompAct(func(s stompConn) (string, error) {
 			in := []string{"transaction", "1"}
 			return "", cmp.Or(s.Call(frame.Begin, "", in...), s.store("/amq/queue/"+s.name, in...), s.Call(frame.Commit, "", in...))

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -150,6 +151,11 @@ func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bo
 		*a = account{User: u, Password: hash}
 		return &audit.Change{Action: "create", After: u.audited()}, nil
 	})
+}
+
+// Capacity returns the number of users with its limit.
+func (s *Service) Capacity() sample.Capacity {
+	return sample.Capacity{Name: "users", Used: int64(accounts.Len(s.records)), Limit: maxUsers}
 }
 
 // checkCanAddUser refuses a new user in place of an existing account or beyond the limit. first says whether it is to be the server's

@@ -126,6 +126,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ArchiveBehind:        replica(sample.Replica{Archive: sample.Archive{Waiting: 2 * time.Hour}}),
 		ArchiveFailing:       replica(sample.Replica{Archive: sample.Archive{Problem: "the bucket is down"}}),
 		BindingStopped:       {Bindings: []sample.Binding{{Name: "eu", Problem: "shard b has no leader"}}},
+		NearLimit:            {Capacities: []sample.Capacity{{Name: "max-topics", Used: 81, Limit: 100}, {Name: "max-groups", Used: 80, Limit: 100}, {Name: "max-timers", Used: 1}}},
 		BindingLagAge:        {Bindings: []sample.Binding{{Name: "eu", LagAge: time.Hour, Problem: "binding eu is paused", Paused: true}}},
 		BindingRetention:     {Bindings: []sample.Binding{{Name: "eu", RetentionUse: 0.6}}},
 		BindingDeadLetters:   {Bindings: []sample.Binding{{Name: "eu", DeadLetters: 1}}},

@@ -16,10 +16,10 @@ func (fs *findings) binding(b *sample.Binding, now time.Time) {
 		}
 		return f
 	}
-	check(BindingStopped, oneIf(b.Problem != "" && !b.Paused)).say("The copies of binding %s wait: %s", b.Name, names.ShownInText(b.Problem))
+	check(BindingStopped, oneIf(b.Problem != "" && !b.Paused)).say("Binding %s does not deliver: %s", b.Name, names.ShownInText(b.Problem))
 	check(BindingLagAge, b.LagAge.Seconds()).say("A message has waited %v for binding %s (lag %d)", b.LagAge.Round(time.Second), b.Name, b.Lag)
 	check(BindingDeadLetters, float64(b.DeadLetters)).
-		say("The destination of binding %s has refused %d messages, which are dead letters of %s", b.Name, b.DeadLetters, names.ShownGroup(letters.BindingGroup(b.Name)))
+		say("Binding %s has not delivered %d messages, which are dead letters of %s", b.Name, b.DeadLetters, names.ShownGroup(letters.BindingGroup(b.Name)))
 	if b.Lost > 0 && now.Sub(time.UnixMilli(b.LostAt)) < sample.Recent {
 		check(BindingRetention, 100).say("%d messages were deleted before binding %s had forwarded them", b.Lost, b.Name)
 	} else {

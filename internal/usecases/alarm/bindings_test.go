@@ -30,7 +30,7 @@ func TestAStoppedBindingFiresUntilAllShardsReportThatItRuns(t *testing.T) {
 		require.Empty(t, w.after(time.Second, stopped), "an election stops copies for a moment")
 		require.Equal(t, []string{"all firing eu"}, w.after(time.Minute, stopped))
 		found := w.find(stopped)[key{BindingStopped, "eu"}]
-		require.Equal(t, "The copies of binding eu wait: its creator shop was removed", found.summary)
+		require.Equal(t, "Binding eu does not deliver: its creator shop was removed", found.summary)
 		require.Equal(t, "ann", found.owner)
 
 		require.NotContains(t, w.calm(sampleOf(sample.Binding{}, "broker-b")), "all resolved eu")

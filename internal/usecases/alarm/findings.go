@@ -78,6 +78,9 @@ func (fs *findings) examine(s *sample.Sample) {
 		}
 	}
 	fs.sites(s)
+	for _, c := range s.Capacities {
+		fs.capacity(c)
+	}
 	for i := range s.Slowed {
 		fs.slowed(&s.Slowed[i])
 	}

@@ -24,6 +24,7 @@ const (
 	BindingLagAge        Kind = "binding-lag-age"
 	BindingRetention     Kind = "binding-retention"
 	BindingDeadLetters   Kind = "binding-dead-letters"
+	NearLimit            Kind = "near-limit"
 	Slowed               Kind = "slowed"
 	LateTimers           Kind = "late-timers"
 	OldTransactions      Kind = "old-transactions"
@@ -73,6 +74,7 @@ const (
 	ofNode        = "node"
 	ofApplication = "application"
 	ofLimit       = "limit"
+	ofCapacity    = "capacity"
 	ofReceiver    = "receiver"
 )
 
@@ -112,8 +114,10 @@ var kinds = []KindInfo{
 		"See `metaq route show BINDING`; resume the binding, or raise the limit of its destination.", 600, 60, Warning},
 	{BindingRetention, ofBinding, "percent", "Retention is about to delete messages that a binding has not forwarded, or has done so.",
 		"Let the binding catch up, or raise the `retention.time` of its source. `metaq route show BINDING` counts what is lost.", 50, 0, Critical},
-	{BindingDeadLetters, ofBinding, "messages", "The destination of a binding has refused messages for their size, type or tag.",
-		"Read the causes with `metaq dead-letter list`; change the destination, then send the messages again or dismiss them.", 0, 0, Warning},
+	{BindingDeadLetters, ofBinding, "messages", "Copies are dead letters: their destination has refused them, or their binding was paused or stopped.",
+		"Remove the causes that `metaq dead-letter list` shows, then send the messages again or dismiss them.", 0, 0, Warning},
+	{NearLimit, ofCapacity, "percent", "A count, such as that of topics, groups or bindings, nears the limit at which new ones are refused.",
+		"Delete those that are unused or, if the limit is a setting, raise it.", 80, 0, Warning},
 	{Slowed, ofLimit, "seconds", "A rate limit or degradation has slowed a topic, group or user for a long time.",
 		"See `metaq limit slowed`; lower the load, or raise the limit with `metaq limit set`.", 300, 0, Warning},
 	{LateTimers, ofShard, "seconds", "Delayed messages are delivered after their time.",

@@ -165,7 +165,7 @@ func (w *watch) evaluate(s *sample.Sample) {
 // hidden reports whether a sample lacks the data to tell if an alarm has ended.
 func hidden(s *sample.Sample, a *Alarm) bool {
 	switch a.SubjectKind {
-	case ofGroup, ofLimit, ofBinding:
+	case ofGroup, ofLimit, ofBinding, ofCapacity:
 		return len(s.Missing) > 0
 	case ofShard:
 		return slices.Contains(s.Missing, a.Subject)

@@ -17,9 +17,10 @@ import (
 
 // Denial is a client that was refused for its credentials or rights, or would have been.
 type Denial struct {
-	Address  string    `json:"address"`
+	Address  string    `json:"address" doc:"For a binding, that of its creator. Empty if there is none."`
 	User     string    `json:"user,omitempty" doc:"Who the client is, or claims to be if that user exists."`
 	Protocol string    `json:"protocol"`
+	Binding  string    `json:"binding,omitempty" doc:"The binding that is refused, in place of a client."`
 	Reason   string    `json:"reason"`
 	Enforced bool      `json:"enforced" doc:"False: the requests were served, because require-authentication was observe."`
 	Count    int64     `json:"count" doc:"Of requests."`
@@ -29,7 +30,7 @@ type Denial struct {
 
 // key is the same for the rows that several shards have of one client and reason.
 func (d Denial) key() string {
-	return fmt.Sprintf("%s %s %s %t %s", d.Address, d.User, d.Protocol, d.Enforced, d.Reason)
+	return fmt.Sprintf("%s %s %s %s %t %s", d.Address, d.User, d.Protocol, d.Binding, d.Enforced, d.Reason)
 }
 
 // Denials lists the denials of the last day, as far as the current leaders have seen them.
@@ -45,7 +46,8 @@ var denialsOp = DefineRead("denials", func(_ context.Context, s Shard, _ struct{
 		rows = append(rows, slices.DeleteFunc(s.Catalog().Denials(), func(d admission.Denial) bool { return !d.Enforced })...)
 	}
 	for _, d := range rows {
-		list = append(list, Denial{d.Address.String(), d.User, d.Protocol, d.Reason, d.Enforced, d.Count, d.First.UTC(), d.Last.UTC()})
+		address, _ := d.Address.MarshalText() // it cannot fail, and is empty without an address
+		list = append(list, Denial{string(address), d.User, d.Protocol, d.Binding, d.Reason, d.Enforced, d.Count, d.First.UTC(), d.Last.UTC()})
 	}
 	return list, nil
 })
@@ -106,15 +108,15 @@ func (m *Service) Authentication(c *broker.Caller) (Authentication, error) {
 // AuthenticationChange sets require-authentication.
 type AuthenticationChange struct {
 	Mode   string `json:"mode" enum:"false,observe,true"`
-	Force  bool   `json:"force,omitempty" doc:"Require authentication although that refuses clients which are served now."`
-	DryRun bool   `json:"dry_run,omitempty" doc:"Only check the clients."`
+	Force  bool   `json:"force,omitempty" doc:"Require authentication although that refuses clients which are served now, or stops bindings."`
+	DryRun bool   `json:"dry_run,omitempty" doc:"Only check the clients and the bindings."`
 }
 
 // recentDenial is how long a client that would have been refused counts as active. Clients send a heartbeat every 30 s.
 const recentDenial = time.Minute
 
 // SetAuthentication changes the mode on all nodes. It does not begin to require authentication without users, nor, unless it is forced, while
-// that would refuse an active client.
+// that would refuse an active client or stop a binding.
 func (m *Service) SetAuthentication(ctx context.Context, c *broker.Caller, change AuthenticationChange) error {
 	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return err
@@ -127,7 +129,7 @@ func (m *Service) SetAuthentication(ctx context.Context, c *broker.Caller, chang
 			return refusal.New(refusal.Conflict, "this server has no users, so it would refuse everybody: `metaq access enable` makes the first one")
 		}
 		if !change.Force {
-			if err := m.checkClientsPass(ctx, c); err != nil {
+			if err := cmp.Or(m.checkClientsPass(ctx, c), m.checkBindingsPass()); err != nil {
 				return err
 			}
 		}
@@ -138,6 +140,23 @@ func (m *Service) SetAuthentication(ctx context.Context, c *broker.Caller, chang
 	return m.ChangeSettings(ctx, c, map[string]string{"require-authentication": change.Mode})
 }
 
+const forceHint = "; `metaq access enable --force` switches regardless"
+
+// checkBindingsPass fails if required authentication would stop a binding or a dead-letter exchange.
+func (m *Service) checkBindingsPass() error {
+	if m.opts.Bindings == nil {
+		return nil
+	}
+	stopped := m.opts.Bindings.StoppedByAuthentication()
+	if len(stopped) == 0 {
+		return nil
+	}
+	return &refusal.Error{
+		Reason: refusal.Conflict, Text: fmt.Sprintf("authentication would stop what its creator could then not make (%d in all): %.600s", len(stopped), strings.Join(stopped, ", ")),
+		Next: "after `metaq access enable --observe`, sign in and run `metaq route update BINDING --adopt`, or declare the queue again with a key" + forceHint,
+	}
+}
+
 // checkClientsPass fails unless all shards show that no active client would be refused.
 func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error {
 	denials, err := m.Denials(ctx, c)
@@ -146,7 +165,7 @@ func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error 
 	}
 	addresses, missing := map[string]bool{}, denials.Missing
 	for _, d := range denials.Items {
-		if !d.Enforced && time.Since(d.Last) < recentDenial {
+		if !d.Enforced && d.Protocol != admission.Binding && time.Since(d.Last) < recentDenial {
 			addresses[d.Address] = true
 		}
 	}
@@ -165,18 +184,17 @@ func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error 
 			break
 		}
 	}
-	const force = "; `metaq access enable --force` switches regardless"
 	switch listed := strings.Join(slices.Sorted(maps.Keys(addresses)), ", "); {
 	case len(missing) > 0:
-		return &refusal.Error{Reason: refusal.Conflict, Next: "see `metaq cluster status`" + force,
+		return &refusal.Error{Reason: refusal.Conflict, Next: "see `metaq cluster status`" + forceHint,
 			Text: "the clients of shard " + missing[0] + " are unknown, because it does not answer"}
 	case listed == "":
 		return nil
 	case m.catalog.Config().Authentication == config.AuthenticationOff:
-		return &refusal.Error{Reason: refusal.Conflict, Next: "run `metaq access enable --observe` first, and see `metaq access denied`" + force,
+		return &refusal.Error{Reason: refusal.Conflict, Next: "run `metaq access enable --observe` first, and see `metaq access denied`" + forceHint,
 			Text: fmt.Sprintf("clients are connected from %.300s, and their credentials have not been checked", listed)}
 	default:
-		return &refusal.Error{Reason: refusal.Conflict, Next: "see `metaq access denied`, and try again a minute after the last entry" + force,
+		return &refusal.Error{Reason: refusal.Conflict, Next: "see `metaq access denied`, and try again a minute after the last entry" + forceHint,
 			Text: fmt.Sprintf("clients at %.300s would be refused, or have not shown a key yet", listed)}
 	}
 }

@@ -31,12 +31,14 @@ type Options struct {
 	Bindings   Bindings
 }
 
-// Bindings is what a change of a topic's shape has to know about routing.
+// Bindings is what a change of a topic's shape, or of authentication, has to know about routing.
 type Bindings interface {
 	// Of names the bindings from and to a topic.
 	Of(topic string) []string
 	// Progress measures the bindings of a topic in a shard that this node leads, in the queues from one on.
 	Progress(b *broker.Broker, topic string, fromQueue int32) []sample.Binding
+	// StoppedByAuthentication names the bindings and dead-letter exchanges that would stop if authentication were required.
+	StoppedByAuthentication() []string
 }
 
 // Service has the administrative use cases. Its methods may block, and are safe for concurrent use.

@@ -119,6 +119,12 @@ func (o *Outgoing) Check(maxBytes int) (properties []byte, _ error) {
 	return e.properties, err
 }
 
+// Request checks a message, and returns its request for any queue of a topic.
+func (o *Outgoing) Request(topic string, maxBytes int) (*sending.Request, error) {
+	e, err := o.encode(maxBytes)
+	return SendRequest(topic, -1, false, e.properties, e.body), err
+}
+
 // Send stores a message, and returns when it is safe.
 func (s *Service) Send(ctx context.Context, c *broker.Caller, topic string, o Outgoing) (Sent, error) {
 	session, err := s.producer(c, topic)

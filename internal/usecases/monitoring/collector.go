@@ -23,10 +23,11 @@ const readingTime = 3 * time.Second
 
 // scrape is what was read for the metrics of the node, or of one of its shards.
 type scrape struct {
-	opts     *Options
-	conf     *Config
-	conns    remoting.Stats
-	bindings []sample.Binding
+	opts       *Options
+	conf       *Config
+	conns      remoting.Stats
+	bindings   []sample.Binding
+	capacities []sample.Capacity
 
 	broker    *broker.Broker
 	gauges    broker.Gauges
@@ -66,7 +67,7 @@ func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
 // collect gives the series of each of the families.
 func (e *Exporter) collect() [][]*dto.Metric {
 	series := make([][]*dto.Metric, len(families))
-	node := scrape{opts: &e.opts, conf: e.conf.Load(), conns: e.opts.Connections(), bindings: e.reportedBindings()}
+	node := scrape{opts: &e.opts, conf: e.conf.Load(), conns: e.opts.Connections(), bindings: e.reportedBindings(), capacities: e.capacities()}
 	for i := range families {
 		if !families[i].shard {
 			series[i] = families[i].appendSeries(nil, &node)

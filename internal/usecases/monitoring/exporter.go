@@ -42,6 +42,8 @@ type Options struct {
 	KafkaTransactions KafkaTransactions
 	// Bindings returns this node's figures of routing. It may be nil.
 	Bindings func() []sample.Binding
+	// Capacities returns the counts that have a limit. It may be nil.
+	Capacities func() []sample.Capacity
 	// Ready returns an error if the node is not ready, as /readyz does.
 	Ready func() error
 	// Failures says why replicas on this node are closed, by shard.

@@ -64,7 +64,7 @@ const (
 )
 
 // families are all metrics, in the order of the documentation.
-var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), routingFamilies(), logFamilies(), removalFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
+var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), routingFamilies(), logFamilies(), removalFamilies(), groupFamilies(), capacityFamilies(), topicFamilies(), latencyFamilies(),
 	connectionFamilies(), protocolFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 

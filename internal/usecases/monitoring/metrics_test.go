@@ -111,7 +111,9 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	e.opts.Bindings = func() []sample.Binding {
 		return []sample.Binding{{Name: "busy", Copies: 900}, {Name: "stopped", Copies: 2, Problem: "its creator was removed"}}
 	}
+	e.opts.Capacities = brokers[0].Registry.Capacities
 	text := ask(e).Body.String()
+	require.Contains(t, text, `metaq_capacity_limit{limit="max-topics"} 30000`)
 	require.Contains(t, text, `metaq_binding_stopped{binding="stopped"} 1`)
 	require.NotContains(t, text, `binding="busy"`)
 	require.Contains(t, text, `metaq_takeover_unsalvaged_shards{cluster="DefaultCluster"} 1`)

@@ -37,7 +37,7 @@ func routingFamilies() []family {
 			func(b *sample.Binding) float64 { return b.RetentionUse }),
 		of("metaq_binding_lost_messages", gauge, "Messages in those shards that were deleted before a binding had looked at them.",
 			func(b *sample.Binding) float64 { return float64(b.Lost) }),
-		of("metaq_binding_stopped", gauge, "1 if copies of a binding wait for another cause than a pause.",
+		of("metaq_binding_stopped", gauge, "1 if a binding cannot deliver, for another cause than a pause.",
 			func(b *sample.Binding) float64 { return oneIf(b.Problem != "" && !b.Paused) }),
 	}
 }

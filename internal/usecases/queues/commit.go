@@ -16,7 +16,7 @@ import (
 // partKey names what can share one entry of the log: the copies that are stored at one shard with the rights of one user.
 type partKey struct {
 	shard, user, key string
-	delayed          bool // such copies have a right of their own
+	granted, delayed bool // such copies have a right of their own
 }
 
 // part is the share of a transaction that is stored whole or not at all.
@@ -67,7 +67,7 @@ func (p *Publisher) Commit(messages []Routed, acknowledged []*Delivery) error {
 func (p *Publisher) divide(copies []*routedCopy, acknowledged []*Delivery) (parts []*part, later []*Delivery) {
 	own, last := &p.client.caller.Identity, &part{}
 	if len(acknowledged) > 0 {
-		last.partKey = partKey{string(acknowledged[0].receipt.Broker), own.User, own.Key, false}
+		last.partKey = partKey{shard: string(acknowledged[0].receipt.Broker), user: own.User, key: own.Key}
 	}
 	for _, d := range acknowledged {
 		if string(d.receipt.Broker) == last.shard && p.router.s.exists(d.Queue) {
@@ -81,10 +81,14 @@ func (p *Publisher) divide(copies []*routedCopy, acknowledged []*Delivery) (part
 		byKey[last.partKey] = last
 	}
 	for _, c := range copies {
-		id := cmp.Or(c.Sender, own)
-		key := partKey{c.To.Shard, id.User, id.Key, c.delayed}
+		sender := c.Sender
+		if sender != nil && sender.Granted && sender.User == "" && own.User == "" && !c.withheld { // an anonymous client may send anywhere, or nowhere
+			sender = nil
+		}
+		id := cmp.Or(sender, own)
+		key := partKey{c.To.Shard, id.User, id.Key, id.Granted, c.delayed}
 		if byKey[key] == nil {
-			byKey[key] = &part{partKey: key, sender: c.Sender}
+			byKey[key] = &part{partKey: key, sender: sender}
 			parts = append(parts, byKey[key])
 		}
 		if c.Err == nil {

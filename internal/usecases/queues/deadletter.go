@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
 )
@@ -76,18 +75,6 @@ func (m *Message) wouldCycle(q *Queue) bool {
 	return false
 }
 
-// admitDeadLetters refuses a caller who may not take a queue's messages to its dead-letter exchange.
-func (s *Service) admitDeadLetters(c *broker.Caller, q *Queue) error {
-	to := q.Settings.DeadLetters
-	if to == nil {
-		return nil
-	}
-	if err := s.opts.Manage.Admit(c, admission.Consume, admission.Topic.Named(q.Topic)); err != nil || to.Exchange == "" {
-		return err
-	}
-	return s.opts.Manage.Admit(c, admission.Send, admission.Exchange.Named(StoredExchange(q.Host, to.Exchange)))
-}
-
 // discarded is a leased message that leaves its queue.
 type discarded struct {
 	*Delivery
@@ -125,19 +112,14 @@ func (s *Service) publishDead(ctx context.Context, list []discarded) []error {
 		return errs
 	}
 	q := list[0].Queue
-	id, err := s.opts.Graph.Identity(&q.Creator)
+	id := s.opts.Graph.Granted(&q.Creator)
 	r := router{s: s, host: q.Host, caller: &broker.Caller{Identity: id}}
-	if err == nil {
-		err = s.admitDeadLetters(r.caller, q)
-	}
-	if err != nil {
-		return slices.Repeat([]error{err}, len(list))
-	}
 	copies := make([][]*routedCopy, len(list))
 	var outgoing []*gateway.Outgoing
 	stale := s.opts.AwaitCurrent(ctx)
 	for i, d := range list {
 		m := d.dead(d.reason, s.now())
+		var err error
 		if copies[i], err = r.copies(m, false); !refusal.Is(err, refusal.NotFound) {
 			errs[i] = err
 		}
@@ -146,6 +128,9 @@ func (s *Service) publishDead(ctx context.Context, list []discarded) []error {
 		}
 		copies[i] = slices.DeleteFunc(copies[i], func(c *routedCopy) bool { return c.to.queue != nil && m.wouldCycle(c.to.queue) })
 		for _, c := range copies[i] {
+			if c.Err == nil && m.Exchange == "" {
+				c.Err = s.checkNamedDestination(q, string(c.to.topic))
+			}
 			if c.Err == nil {
 				outgoing = append(outgoing, &c.Outgoing)
 			}

@@ -49,6 +49,7 @@ func (s *Service) handleQueues() {
 		}
 		return err
 	})
+	handleChange(s, renewGrantOp, s.serveRenewal)
 	handleChange(s, deleteOp, func(ctx context.Context, c *broker.Caller, r deleteRequest) error {
 		return s.exclusively(ctx, func(ctx context.Context) (bool, error) { return s.delete(ctx, c, &r) })
 	})
@@ -75,6 +76,7 @@ func (s *Service) declare(ctx context.Context, c *broker.Caller, r *declareReque
 func (s *Service) storeNew(ctx context.Context, c *broker.Caller, q Queue, preferred ...string) (stored bool, _ error) {
 	t, _ := s.control.CatalogTopic(q.Topic)
 	q.State, q.ID, q.TopicID = creating, int64(s.control.Shard().Applied()), t.ID
+	q.DeadLetterGrant = newGrant(&q, q.Creator)
 	if err := s.control.RequireFormat(ctx, entry.FormatRouting); err != nil {
 		return false, err
 	}
@@ -187,7 +189,7 @@ func (s *Service) delete(ctx context.Context, c *broker.Caller, r *deleteRequest
 	return true, s.remove(ctx, c, *q)
 }
 
-// remove deletes a queue with its bindings. Each step can be repeated. REQUIRES: changing.
+// remove deletes a queue with its bindings, its group and their topics. Each step can be repeated. REQUIRES: changing.
 func (s *Service) remove(ctx context.Context, c *broker.Caller, q Queue) error {
 	if q.State != deleting {
 		q.State = deleting
@@ -207,6 +209,11 @@ func (s *Service) remove(ctx context.Context, c *broker.Caller, q Queue) error {
 	_, hasTopic := s.control.CatalogTopic(q.Topic)
 	if _, hasGroup := s.control.Group(q.Topic); hasGroup && !hasTopic && !q.Adopted {
 		if err := s.control.Admin(c).DeleteGroup(ctx, q.Topic, true); err != nil {
+			return err
+		}
+	}
+	if !q.Adopted {
+		if err := s.removeLeftovers(ctx, c, q.Topic); err != nil {
 			return err
 		}
 	}

@@ -290,7 +290,7 @@ func (d *definer) changePolicy(ctx context.Context, q Queue) (stored bool, _ err
 	next := *old
 	next.Provisions, next.Settings = q.Provisions, q.Settings
 	if !reflect.DeepEqual(old.Settings.DeadLetters, q.Settings.DeadLetters) { // the client may have no right to the new exchange
-		next.Creator = q.Creator
+		next.Creator, next.DeadLetterGrant = q.Creator, newGrant(&next, q.Creator)
 		if err := d.admitDeadLetters(d.caller, &next); err != nil {
 			return false, err
 		}

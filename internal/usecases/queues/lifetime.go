@@ -53,10 +53,11 @@ func (s *Service) reviewDue(ctx context.Context, term uint64) (next time.Time, o
 
 func (s *Service) needsReview(topic string) bool {
 	q := s.queue(topic)
-	return q == nil || q.temporary()
+	return q == nil || q.temporary() || q.lacksGrant()
 }
 
-// review finishes the creation or deletion of a queue, and deletes a queue whose time has come. REQUIRES: changing.
+// review finishes the creation or deletion of a queue, deletes a queue whose time has come, and completes an older row.
+// REQUIRES: changing.
 func (s *Service) review(ctx context.Context, topic string) (stored bool, _ error) {
 	row, ok := table.Get(s.control.Records, topic)
 	switch q := row.Value; {
@@ -66,6 +67,8 @@ func (s *Service) review(ctx context.Context, topic string) (stored bool, _ erro
 		return true, s.finishCreation(ctx, broker.ServerCaller(), q)
 	case q.State == deleting || !s.hasTopic(&q) || s.usage.isOver(s.control.Leader().Term, &q, s.opts.Router.Clustered()):
 		return true, s.remove(ctx, broker.ServerCaller(), q)
+	case q.lacksGrant():
+		return s.storeGrant(ctx, q, &grant{s.deadLetterSender(&q)})
 	}
 	return false, nil
 }

@@ -122,7 +122,9 @@ func (p *Publisher) awaitSpace(c *routedCopy) {
 // Wait returns when all messages have their results.
 func (p *Publisher) Wait() { p.gateway.Wait() }
 
-func (c *routedCopy) isBounded() bool { return c.to.queue != nil && c.to.queue.Settings.hasLength() }
+func (c *routedCopy) isBounded() bool {
+	return c.to.queue != nil && c.to.queue.Settings.hasLength() && !c.withheld
+}
 
 // reserve counts a copy for a queue with a length, and fails if the queue rejects it. Other publishers may exceed the length by what they
 // have in flight.

@@ -75,6 +75,9 @@ type Queue struct {
 	Adopted bool          `json:"adopted,omitempty"`  // the topic is older than the queue, and outlives it
 	WasUsed bool          `json:"was_used,omitempty"` // a queue with AutoDelete has had a consumer
 	Ranked  bool          `json:"ranked,omitempty"`   // it has had a consumer with a priority
+
+	// DeadLetterGrant is nil in a row of release 1.0, until the leader has reviewed it. Only the default exchange needs it.
+	DeadLetterGrant *grant `json:"dead_letter_grant,omitempty"`
 }
 
 // hasTurns reports whether a consumer needs the leader's consent for each receive.

@@ -25,6 +25,7 @@ const (
 // destination is a topic to which a message is routed.
 type destination struct {
 	topic  []byte
+	id     uint64 // of the topic
 	queue  *Queue // nil: it is a plain topic
 	route  *gateway.Route
 	levels int32 // of priority; 0: it has none
@@ -38,6 +39,7 @@ type routedCopy struct {
 	to       *destination
 	path     *graph.Path // nil for the default exchange
 	reserved size        // towards the length of its queue
+	withheld bool        // it becomes a dead letter of a binding, and does not reach its destination
 	delayed  bool        // it waits for a delayed exchange; such copies come last
 }
 
@@ -51,7 +53,8 @@ type router struct {
 	rowsChanged, catalogChanged <-chan struct{}
 	walk                        *graph.Walk
 	byTopic, byName             map[string]*destination // nil values: there is no such topic
-	senders                     map[graph.Creator]*broker.Identity
+	senders                     map[*graph.Binding]*broker.Identity
+	withholder                  *broker.Identity
 	storedExchanges             map[string]string
 	timers                      *destination // nil until it is needed
 }
@@ -67,7 +70,7 @@ func (r *router) refresh() {
 	}
 	r.since, r.rowsChanged, r.catalogChanged = time.Now(), table.Changed(r.s.control.Records), r.s.control.CatalogChanged()
 	r.walk, r.storedExchanges = r.s.opts.Graph.Graph().NewWalk(r.s.opts.Graph.Check), map[string]string{}
-	r.byTopic, r.byName, r.senders = map[string]*destination{}, map[string]*destination{}, map[graph.Creator]*broker.Identity{}
+	r.byTopic, r.byName, r.senders = map[string]*destination{}, map[string]*destination{}, map[*graph.Binding]*broker.Identity{}
 	r.timers = nil
 }
 
@@ -107,28 +110,18 @@ func (r *router) copies(m *Message, byClient bool) (list []*routedCopy, _ error)
 	if n := len(matches) + len(r.walk.Delays()); n > routing.MaxFanOut {
 		return nil, refusal.New(refusal.InvalidParameter, "the message would have %d copies, the limit is %d", n, routing.MaxFanOut)
 	}
-	var stopped error
-	for _, match := range matches {
-		b := match.Path.Binding
-		if match.Path.Stop != nil {
-			stopped = match.Path.Stop
-		} else if to := r.destination(string(b.To)); to != nil && (to.route == nil || to.route.Topic.ID == b.ToID) {
-			list = append(list, r.newCopy(m, properties, to, match.Path))
+	for i := range matches {
+		b := matches[i].Path.Binding
+		if to := r.destination(string(b.To)); to != nil && to.id == b.ToID {
+			list = append(list, r.boundCopy(m, properties, to, &matches[i]))
 		}
 	}
 	for _, d := range r.walk.Delays() {
-		if d.Stop != nil {
-			stopped = d.Stop
-			continue
-		}
 		timer, err := r.newTimer(m, &d)
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, timer)
-	}
-	if len(list) == 0 && stopped != nil { // the message would be confirmed, and be nowhere
-		return nil, refusal.New(refusal.NoPermission, "%v", stopped)
 	}
 	return list, nil
 }
@@ -164,7 +157,7 @@ func (r *router) destination(topic string) *destination {
 	row, _ := table.Get(r.s.control.Records, topic)
 	inTransition := row.Value.State != ready && !row.Value.Adopted
 	if t, exists := r.s.control.CatalogTopic(topic); exists && !inTransition && !r.s.opts.Manage.SystemTopics()(topic) {
-		to = &destination{topic: []byte(topic), queue: r.s.queue(topic)}
+		to = &destination{topic: []byte(topic), id: t.ID, queue: r.s.queue(topic)}
 		to.route, to.err = r.s.session.RouteTo(t)
 		if own := t.Any(); sending.RequiredType(&own) == sending.TypePriority {
 			to.levels = own.WriteQueues
@@ -178,9 +171,6 @@ func (r *router) newCopy(m *Message, properties []byte, to *destination, path *g
 	c := &routedCopy{to: to, path: path}
 	c.request = sending.Request{Topic: to.topic, MaxReconsume: -1, SysFlag: m.SysFlag, Properties: properties, Body: m.Body}
 	c.Request, c.Err = &c.request, to.err
-	if c.Err != nil {
-		return c
-	}
 	want := gateway.Queue{ID: -1}
 	if to.levels > 0 {
 		want.ID = min(int32(m.Priority), to.levels-1)
@@ -188,25 +178,42 @@ func (r *router) newCopy(m *Message, properties []byte, to *destination, path *g
 			c.request.Properties = message.AppendProperty(slices.Clip(c.request.Properties), message.PropertyPriority, strconv.Itoa(int(want.ID)))
 		}
 	}
-	c.To, c.Err = to.route.Choose(want, "")
-	if path != nil && c.Err == nil {
+	if c.Err == nil {
+		c.To, c.Err = to.route.Choose(want, "")
+	}
+	if path != nil {
 		c.request.Properties = message.AppendProperty(slices.Clip(c.request.Properties), message.PropertyBinding, path.Binding.Name)
-		c.Sender, c.Err = r.sender(&path.Binding.Creator)
 	}
 	c.request.AllowLargeProperties()
 	return c
 }
 
-// sender returns the identity with which the bindings of a creator store the sender's messages.
-func (r *router) sender(creator *graph.Creator) (*broker.Identity, error) {
-	if id := r.senders[*creator]; id != nil {
+// boundCopy returns the copy that a binding makes. If its path is stopped, that is a dead letter.
+func (r *router) boundCopy(m *Message, properties []byte, to *destination, match *graph.Match) *routedCopy {
+	c := r.newCopy(m, properties, to, match.Path)
+	switch {
+	case match.Path.Stop != nil:
+		if r.withholder == nil {
+			r.withholder = routing.Withholder(r.caller)
+		}
+		c.withheld = true
+		r.s.opts.Routing.Withhold(&c.Outgoing, match, r.withholder)
+	case c.Err == nil:
+		c.Sender, c.Err = r.sender(match.Path.Binding)
+	}
+	return c
+}
+
+// sender returns the identity with which a binding stores the sender's messages.
+func (r *router) sender(b *graph.Binding) (*broker.Identity, error) {
+	if id := r.senders[b]; id != nil {
 		return id, nil
 	}
-	id, err := r.s.opts.Graph.Identity(creator)
+	id, err := r.s.opts.Graph.Sender(b)
 	if err != nil {
 		return nil, err
 	}
-	id.Addr, r.senders[*creator] = r.caller.Addr, &id
+	id.Addr, r.senders[b] = r.caller.Addr, &id
 	return &id, nil
 }
 

@@ -43,6 +43,7 @@ type Service struct {
 	session *gateway.Session // with the server's own identity
 
 	changing      chan struct{} // a lock that serializes the changes at the leader of the control shard
+	sweepNow      chan struct{} // wakes runSweeps
 	usage         usage
 	presence      presence
 	subscriptions subscriptions
@@ -53,6 +54,7 @@ type Service struct {
 // New creates the service, and adds its operations to the router.
 func New(o Options) *Service {
 	s := &Service{opts: o, control: o.Router.Catalog(), session: o.Gateway.Open(admission.ServerIdentity(), nil), changing: make(chan struct{}, 1)}
+	s.sweepNow = make(chan struct{}, 1)
 	s.usage.wake, s.usage.own = make(chan struct{}, 1), rand.Text()
 	s.presence = presence{node: s.usage.own, lock: make(chan struct{}, 1), uses: map[uint64]use{}, started: make(chan struct{}, 1)}
 	s.handleQueues()
@@ -65,12 +67,13 @@ func New(o Options) *Service {
 	return s
 }
 
-// Run expires messages, deletes unused queues and reports this node's consumers, until ctx ends.
+// Run expires messages, deletes unused queues with their leftovers, and reports this node's consumers, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	var tasks panics.Tasks
 	defer tasks.Wait()
 	tasks.Go(s.opts.Log, func() { s.runPresence(ctx) })
 	tasks.Go(s.opts.Log, func() { s.runLifetimes(ctx) })
+	tasks.Go(s.opts.Log, func() { s.runSweeps(ctx) })
 	watchers := watchers{s: s, tasks: &tasks, running: map[string]watcher{}}
 	for feed := (feed{control: s.control}); ctx.Err() == nil; feed.await(ctx) {
 		topics, complete := feed.next()

@@ -162,9 +162,9 @@ func (s *Service) CreatorOf(c *broker.Caller) graph.Creator {
 	return graph.Creator{User: u.Name, Since: u.Created, Address: c.Addr.Addr(), ByKey: c.Key != ""}
 }
 
-// checkRights refuses a binding that could not act, and one that would do what the caller's own token may not.
+// checkRights refuses a binding that its creator may not make, and one that would do what the caller's own token may not.
 func (s *Service) checkRights(c *broker.Caller, row *graph.Row) error {
-	return cmp.Or(s.admitEnds(c, row), s.opts.Graph.CheckRights(row))
+	return cmp.Or(s.admitEnds(c, row), s.opts.Graph.CheckCreator(row))
 }
 
 func (s *Service) admitEnds(c *broker.Caller, row *graph.Row) error {

@@ -67,7 +67,8 @@ func (s *Service) RemoveExchange(ctx context.Context, c *broker.Caller, name str
 	})
 }
 
-// DeclareBinding makes a binding from an exchange. If the binding exists and its creator has lost the rights for it, the caller adopts it.
+// DeclareBinding makes a binding from an exchange. The caller's rights are checked only now. If the binding exists and its creator has lost
+// those rights, the caller becomes the creator, who gets its alarms.
 func (s *Service) DeclareBinding(ctx context.Context, c *broker.Caller, d graph.Definition) error {
 	if err := cmp.Or(CheckBindingName(d.Name), checkDeclared(&d)); err != nil {
 		return err
@@ -78,10 +79,12 @@ func (s *Service) DeclareBinding(ctx context.Context, c *broker.Caller, d graph.
 			return edit{}, err
 		}
 		if old := s.graph().Binding(d.Name); old != nil {
-			if err := checkEqual(&old.Row, &d, 0); err != nil || s.opts.Graph.CheckRights(&old.Row) == nil {
+			if err := checkEqual(&old.Row, &d, 0); err != nil || s.opts.Graph.CreatorMayBind(&old.Row, false) || s.needsConsent(&row) {
 				return edit{}, err
 			}
-			row.Paused = old.Paused
+			adopted := old.Row
+			adopted.Creator = row.Creator
+			return put(&adopted, audit.Change{Action: "update", Before: settingsOf(&old.Row), After: settingsOf(&adopted)}), nil
 		}
 		if s.needsConsent(&row) {
 			return edit{}, refusal.New(refusal.NoPermission, "a binding to %s needs the consent of its owner %s: ask with `metaq route add`", shown(d.To), s.ownerOf(d.To))

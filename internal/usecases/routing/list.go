@@ -23,7 +23,7 @@ const (
 	Starting        State = "starting"
 	Waiting         State = "waiting" // for a destination, or for another binding on the way
 	Paused          State = "paused"
-	Stopped         State = "stopped" // its creator lacks a right
+	Stopped         State = "stopped" // its creator lacks a right, or a topic its approval
 	AwaitingConsent State = "awaiting-consent"
 )
 
@@ -34,7 +34,7 @@ type Binding struct {
 	Problem  string    `json:"problem,omitempty" doc:"Why it is stopped, or what it waits for."`
 	Paused   bool      `json:"paused,omitempty"`
 	Declared bool      `json:"declared,omitempty" doc:"A client has made it. Its name is a hash."`
-	Creator  string    `json:"creator,omitempty" doc:"The user with whose rights it acts."`
+	Creator  string    `json:"creator,omitempty" doc:"Unless it is declared, it acts with this user's rights."`
 	Created  time.Time `json:"created"`
 	Since    time.Time `json:"since,omitzero" doc:"From when it copies, if that is before its creation. A time in 1970 stands for earliest."`
 
@@ -68,7 +68,7 @@ func (s *Service) describe(row *graph.Row) Binding {
 	case row.Paused:
 		b.State = Paused
 	default:
-		if err := s.opts.Graph.CheckRights(row); err != nil {
+		if err := s.opts.Graph.CheckRow(row); err != nil {
 			b.State, b.Problem = Stopped, err.Error()
 		}
 	}
@@ -164,4 +164,18 @@ func (s *Service) BindingsTo(topic string, p manage.Paging) manage.Page[Binding]
 // BindingsOf names the bindings from and to a topic.
 func (s *Service) BindingsOf(topic string) []string {
 	return sortedNames(s.graph().Bindings(graph.Node(topic)))
+}
+
+// Capacities returns the counts of exchanges and bindings with their limits.
+func (s *Service) Capacities() []sample.Capacity {
+	size := s.graph().SizeWith(&graph.Definition{})
+	topic, headers, key := s.graph().Widest()
+	return []sample.Capacity{
+		{Name: "exchanges", Used: int64(size.Exchanges), Limit: MaxExchanges},
+		{Name: "bindings", Used: int64(size.Bindings), Limit: MaxBindings},
+		{Name: "source-topics", Used: int64(size.Sources), Limit: MaxSources},
+		{Name: "topic-bindings", Of: shown(topic.From), Used: int64(topic.Bindings), Limit: MaxFromTopic},
+		{Name: "header-bindings", Of: shown(headers.From), Used: int64(headers.Bindings), Limit: MaxFromHeaders},
+		{Name: "key-bindings", Of: shown(key.From), Used: int64(key.Bindings), Limit: MaxFanOut},
+	}
 }

@@ -4,14 +4,19 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -32,14 +37,15 @@ type Copy struct {
 	Topic   string `json:"topic"`
 	Binding string `json:"binding"`
 	messaging.Outcome
-	Skipped string `json:"skipped,omitempty" doc:"Why the copy was not attempted: a binding on its way is paused or stopped."`
+	Skipped    string      `json:"skipped,omitempty" doc:"Why the copy is a dead letter of a binding on its way, which is paused or stopped. Do not publish it again."`
+	DeadLetter *manage.Ref `json:"dead_letter,omitempty" doc:"Where a skipped copy is stored."`
 }
 
 // pendingCopy is a copy that is to be sent.
 type pendingCopy struct {
 	message messaging.Outgoing
-	path    *graph.Path
-	result  *Copy
+	graph.Match
+	result *Copy
 }
 
 // Publish routes messages from an exchange, and returns when all copies have an outcome. An error says that nothing was stored.
@@ -71,11 +77,7 @@ func (s *Service) Publish(ctx context.Context, c *broker.Caller, exchange string
 		for k, match := range matches {
 			topic, result := string(match.Path.Binding.To), &results[i].Copies[k]
 			result.Topic, result.Binding = topic, match.Path.Binding.Name
-			if match.Path.Stop != nil {
-				result.Skipped = match.Path.Stop.Error()
-				continue
-			}
-			byTopic[topic] = append(byTopic[topic], pendingCopy{o, match.Path, result})
+			byTopic[topic] = append(byTopic[topic], pendingCopy{o, match, result})
 		}
 	}
 	topics := slices.Sorted(maps.Keys(byTopic))
@@ -116,13 +118,19 @@ func (s *Service) checkPublished(o *messaging.Outgoing) ([]byte, error) {
 func (s *Service) sendCopies(ctx context.Context, publisher *broker.Caller, topic string, copies []pendingCopy) {
 	var failed error
 	for len(copies) > 0 {
-		creator, count := copies[0].path.Binding.Creator, 1
-		for count < len(copies) && copies[count].path.Binding.Creator == creator {
+		first, count := copies[0].Path, 1
+		for count < len(copies) && first.Stop == nil && copies[count].Path.Stop == nil && actAlike(copies[count].Path.Binding, first.Binding) {
 			count++
 		}
 		var outcomes []messaging.Outcome
-		if failed == nil {
-			outcomes, failed = s.sendAs(ctx, publisher, &creator, topic, copies[:count])
+		switch {
+		case failed != nil:
+		case first.Stop == nil:
+			outcomes, failed = s.sendAs(ctx, publisher, topic, copies[:count])
+		default:
+			if failed = s.withhold(ctx, publisher, &copies[0]); failed == nil {
+				outcomes = make([]messaging.Outcome, 1)
+			}
 		}
 		for i, one := range copies[:count] {
 			if outcomes == nil {
@@ -131,7 +139,7 @@ func (s *Service) sendCopies(ctx context.Context, publisher *broker.Caller, topi
 			}
 			one.result.Outcome = outcomes[i]
 			if one.result.Problem == nil {
-				one.path.Count(1)
+				one.Path.Count(1)
 			} else {
 				failed = one.result.Problem
 			}
@@ -143,17 +151,46 @@ func (s *Service) sendCopies(ctx context.Context, publisher *broker.Caller, topi
 	}
 }
 
-func (s *Service) sendAs(ctx context.Context, publisher *broker.Caller, creator *graph.Creator, topic string, copies []pendingCopy) ([]messaging.Outcome, error) {
-	id, err := s.opts.Graph.Identity(creator)
+// actAlike reports whether two bindings have the same rights.
+func actAlike(a, b *graph.Binding) bool { return a.Creator == b.Creator && a.Declared == b.Declared }
+
+// withhold stores a copy as a dead letter, and notes that in its result.
+func (s *Service) withhold(ctx context.Context, publisher *broker.Caller, c *pendingCopy) error {
+	sender := Withholder(publisher)
+	session := s.opts.Gateway.Open(*sender, nil)
+	r, err := c.message.Request(c.result.Topic, s.control.Config().MaxMessageBytes)
 	if err != nil {
-		return nil, copies[0].path.Binding.StoppedBy(err)
+		return err
+	}
+	out := gateway.Outgoing{Request: r}
+	t, _ := s.control.CatalogTopic(c.result.Topic)
+	if route, err := session.RouteTo(t); err == nil {
+		out.To, out.Err = route.Choose(gateway.Queue{ID: -1}, c.message.OrderKey)
+	}
+	s.Withhold(&out, &c.Match, sender)
+	if out.Err == nil {
+		session.SendAll(ctx, []*gateway.Outgoing{&out})
+	}
+	if out.Err != nil {
+		return out.Err
+	}
+	group := names.ShownGroup(letters.BindingGroup(c.Path.Stopped.Name))
+	c.result.Skipped = fmt.Sprintf("%v; the copy is kept as a dead letter, which `metaq dead-letter resend --group %s` delivers", c.Path.Stop, group)
+	c.result.DeadLetter = &manage.Ref{Shard: out.To.Shard, Position: int64(out.Sent.Positions[0])}
+	return nil
+}
+
+func (s *Service) sendAs(ctx context.Context, publisher *broker.Caller, topic string, copies []pendingCopy) ([]messaging.Outcome, error) {
+	id, err := s.opts.Graph.Sender(copies[0].Path.Binding)
+	if err != nil {
+		return nil, copies[0].Path.Binding.StoppedBy(err)
 	}
 	id.Addr = publisher.Addr
 	messages := make([]messaging.Outgoing, len(copies))
 	for i, one := range copies {
 		messages[i] = one.message
 		messages[i].Properties = without(one.message.Properties, message.PropertyBinding)
-		messages[i].Properties[message.PropertyBinding] = one.path.Binding.Name
+		messages[i].Properties[message.PropertyBinding] = one.Path.Binding.Name
 	}
 	return s.opts.Messaging.SendAll(ctx, &broker.Caller{Identity: id}, topic, messages)
 }

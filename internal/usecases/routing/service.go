@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/access"
@@ -25,6 +26,7 @@ import (
 // Options supply the dependencies of a [Service].
 type Options struct {
 	Router    *leader.Router
+	Gateway   *gateway.Gateway
 	Manage    *manage.Service
 	Browse    *browse.Service
 	Messaging *messaging.Service

@@ -31,7 +31,7 @@ func newDenied() *cobra.Command {
 		g := cli.Grid{Header: []any{"LAST", "ADDRESS", "USER", "PROTOCOL", "REQUESTS", "OUTCOME", "REASON"}}
 		for _, d := range list.Items {
 			outcome := map[bool]string{true: "refused", false: "would be refused"}[d.Enforced]
-			g.Add(cli.Moment(d.Last.UnixMilli()), d.Address, cli.OrDash(d.User), d.Protocol, d.Count, outcome, oneLine(d.Reason))
+			g.Add(cli.Moment(d.Last.UnixMilli()), cli.OrDash(d.Address), cli.OrDash(d.User), strings.TrimSpace(d.Protocol+" "+d.Binding), d.Count, outcome, oneLine(d.Reason))
 		}
 		if err := cli.Print(cmd, c.Format, list, g); err != nil {
 			return err

@@ -17,11 +17,11 @@ const firstAdministrator = "admin"
 func newEnable() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "enable", Short: "Require every client to authenticate", Example: "  metaq access enable --observe\n  metaq access enable",
-		Long: "Sets require-authentication to true on all nodes, unless that would refuse a client which is active now.\n" +
+		Long: "Sets require-authentication to true on all nodes, unless that would refuse a client which is active now, or stop a binding.\n" +
 			"On a server without users, run it over loopback: it first makes the administrator admin, and prints the password once.",
 	}
 	observe := cmd.Flags().Bool("observe", false, "refuse nobody, and list who would be refused in 'metaq access denied'")
-	force := cmd.Flags().Bool("force", false, "switch although active clients will be refused")
+	force := cmd.Flags().Bool("force", false, "switch although active clients will be refused, or bindings will stop")
 	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		change := manage.AuthenticationChange{Mode: "true", Force: *force}
 		done := "authentication is required: every client needs a key"
@@ -32,6 +32,7 @@ func newEnable() *cobra.Command {
 		if err := c.Do(ctx, http.MethodGet, "/access", nil, &me); err != nil {
 			return err
 		}
+		tellDependents(ctx, c, "/access")
 		if !me.Enabled {
 			if err := prepareFirstUse(ctx, c, change); err != nil {
 				return err

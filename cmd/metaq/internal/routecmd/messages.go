@@ -118,7 +118,9 @@ func printPublished(c cli.Call, exchange string, p *routing.Published) (failed e
 		if one.Problem != nil {
 			result = one.Problem.Error()
 		}
-		if one.Sent == nil {
+		if one.DeadLetter != nil {
+			failed = cmp.Or(failed, fmt.Errorf("the copy for %s is not delivered: %s", shown(graph.Node(one.Topic)), result))
+		} else if one.Sent == nil {
 			failed = cmp.Or(failed, fmt.Errorf("the copy for %s is not stored: %s", shown(graph.Node(one.Topic)), result))
 		}
 		g.Add(one.Topic, one.Binding, p.ID, cmp.Or(result, "stored"))

@@ -23,7 +23,7 @@ const (
 // SpoolGroup is no consumer group. Its dead letters are the spooled messages that their topics have refused, and a resend returns them there.
 const SpoolGroup = "METAQ_SPOOL"
 
-// bindingPrefix begins the name under which a binding has dead letters: the copies that their destination has refused.
+// bindingPrefix begins the name under which a binding has dead letters: the copies that their destination has refused, or that it has withheld.
 const bindingPrefix = "METAQ_BINDING_"
 
 // BindingGroup returns that name. It is no consumer group.

@@ -110,6 +110,9 @@ func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, 
 	c.route.To = string(c.send.Topic)
 	to, _ := s.store.Topic(c.route.To)
 	c.send.QueueID = rand.Int32N(max(min(to.ReadQueues, to.WriteQueues), 1))
+	if marked := sending.MarkedQueue(rec.Properties, &to); marked >= 0 && letters.ReturnsToTopics(group) {
+		c.send.QueueID = marked
+	}
 	c.listed, err = s.letters.Has(u.Set, c.letter)
 	return c, err
 }
@@ -132,9 +135,7 @@ func (s *Service) copyRefused(topic string, letter *message.Record) (*sending.Re
 			s.store.Config().Name, topic)
 	}
 	r := sending.Copy(letter, []byte(topic), 0)
-	r.Properties = message.AppendWithout(nil, sending.Confine(letter.Properties, topic),
-		message.PropertyRetryTopic, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts,
-		message.PropertyError, message.PropertyErrorKind)
+	r.Properties = sending.WithoutMarks(sending.Confine(letter.Properties, topic))
 	return r, nil
 }
 

@@ -11,7 +11,7 @@ const (
 	MaxAttempts      = "MAX_ATTEMPTS" // all attempts have failed
 	GivenUp          = "GIVEN_UP"     // its consumer asked for it
 	TooLargeForRetry = "NO_ROOM"      // its properties, or the name of its topic, are too long for a retry
-	Refused          = "REFUSED"      // the destination of a binding does not take it
+	Refused          = "REFUSED"      // the destination of a binding does not take it, or the binding is paused or stopped
 )
 
 // DeadLetter contains the properties that a message gets when it becomes a dead letter.

@@ -92,7 +92,7 @@ func (p *Pass) load(name []byte) *destination {
 // destination looks up the topic of a send, and checks that the topic accepts it.
 func (p *Pass) destination(r *Request) (*destination, error) {
 	d := p.find(r.Topic)
-	if p.tx.Admission.Policy.Controlled && !r.internal {
+	if p.tx.Admission.Policy.Controlled && !r.internal && !isWithheld(p.sender, r) {
 		if err := p.admit(r, d); err != nil {
 			return nil, err
 		}
@@ -284,8 +284,11 @@ func (p *Pass) chooseQueue(r *Request, d *destination) (int32, error) {
 }
 
 // ensureDestination makes the topic that a message is sent to, if it may be made.
-func (s *Service) ensureDestination(ctx context.Context, r *Request) error {
+func (s *Service) ensureDestination(ctx context.Context, sender *admission.Identity, r *Request) error {
 	name := string(r.Topic)
+	if isWithheld(sender, r) {
+		return s.registry.EnsureQueue(ctx, name)
+	}
 	if message.IsLight(name) {
 		return nil // see EnsureLights
 	}

@@ -171,7 +171,7 @@ func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error
 	if p.isHalf(r, &info) {
 		return p.sendHalf(r, d, queueID, &info)
 	}
-	if info.timed() && r.dead == "" && !r.Arrived {
+	if info.timed() && r.dead == "" && !r.Arrived && !isWithheld(p.sender, r) {
 		return p.sendTimed(r, d, queueID, &info)
 	}
 	return p.add(r, d, queueID, &info, &parking{})

@@ -117,7 +117,7 @@ func (s *Service) Stage(ctx context.Context, admitted admission.AdmittedSend, r 
 			return Staged{}, err
 		}
 	}
-	if err := s.ensureDestination(ctx, r); err != nil {
+	if err := s.ensureDestination(ctx, admitted.Sender(), r); err != nil {
 		return Staged{}, err
 	}
 	if err := s.EnsureLights(ctx, r); err != nil {

@@ -25,8 +25,9 @@ type Sample struct {
 	Producers    map[string][]string      // the authenticated users of each producer group, sorted
 
 	ProducerGroups []ProducerGroup
-	Slowed         []Slowing // in all shards
-	Breakers       []Breaker // that have tripped, by group
+	Slowed         []Slowing  // in all shards
+	Breakers       []Breaker  // that have tripped, by group
+	Capacities     []Capacity // see [Fullest]
 
 	Region   string // the active one
 	Zones    []Zone
@@ -50,6 +51,7 @@ type Node struct {
 	Readings    []*Reading
 	Spool       Spool
 	Bindings    []Binding
+	Capacities  []Capacity
 	Standby     []Standby // in the shards that it leads
 
 	CertificateExpires time.Time // zero without a certificate from a file
@@ -93,7 +95,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 			s.Usage[n.Name] = n.Usage
 		}
 		s.Totals.Connections += n.Connections
-		s.Standby = append(s.Standby, n.Standby...)
+		s.Standby, s.Capacities = append(s.Standby, n.Standby...), append(s.Capacities, n.Capacities...)
 		s.Bindings = union(s.Bindings, n.Bindings, (*Binding).Add)
 		for _, reading := range n.Readings {
 			r := reading.Replica
@@ -111,6 +113,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), deleted)
 	}
 	s.setSlowed(before)
+	s.Capacities = Fullest(s.Capacities)
 	for i := range s.Groups {
 		s.Totals.Lag += s.Groups[i].Lag
 		s.Totals.DeadLetters += s.Groups[i].DeadLetters

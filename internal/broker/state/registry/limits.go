@@ -2,6 +2,7 @@ package registry
 
 import (
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -41,6 +42,19 @@ func (reg *Registry) CheckGroups(name string, more int) error {
 	}
 	return refusal.AtLimit("max-groups", "consumer group %s cannot be made: there are %d groups, and the limit is %d (max-groups). "+
 		"Those that are there go on; deleteSubGroup removes one, and the setting may be changed while the broker runs", name, n, c.MaxGroups)
+}
+
+// Capacities returns this shard's counts of names, as their limits see them.
+func (reg *Registry) Capacities() []sample.Capacity {
+	c := reg.store.Config()
+	reg.store.Shard.RLock()
+	defer reg.store.Shard.RUnlock()
+	return []sample.Capacity{
+		{Name: "max-topics", Used: int64(max(reg.store.Topics.Len()-len(systemTopics(c)), 0)), Limit: int64(c.MaxTopics)},
+		{Name: "max-groups", Used: int64(max(reg.store.Groups.Len()-len(systemGroups), 0)), Limit: int64(c.MaxGroups)},
+		{Name: "max-light-queues", Of: "shard " + c.Name, Used: int64(reg.store.Queues.Lights()), Limit: int64(c.MaxLights)},
+		{Name: "max-subscriptions", Of: "shard " + c.Name, Used: int64(reg.store.Offsets.Len()), Limit: int64(c.MaxSubscriptions)},
+	}
 }
 
 // mayMakeGroup returns an error if a group may not be created by first use. more is the number of other groups that are about to be

@@ -167,7 +167,7 @@ func (b *builder) addPart(ctx context.Context, j *job, p *Part, callers []client
 			pause, err = b.addCopy(&original, topic, p.Queues[i], ranked, sender.Binding, &callers[p.Senders[i]])
 		}
 		if sender.Stopped != "" || refusal.Is(err, refusal.MessageIllegal) {
-			err = b.addDeadLetter(ctx, &original, topic, sender.Binding, refusal.Of(err))
+			err = b.addDeadLetter(ctx, &original, topic, p.Queues[i], ranked, sender.Binding, refusal.Of(err))
 		}
 		if err != nil {
 			result.Refusal = refusal.Of(err)
@@ -188,12 +188,7 @@ func (b *builder) missingTopic(name string) *refusal.Error {
 // ranked says that the topic has priorities.
 func (b *builder) addCopy(original *message.Record, topic []byte, queue int32, ranked bool, binding string, by *clients.Caller) (pause time.Duration, _ error) {
 	whole := overflow.Whole(original)
-	b.properties = appendCopied(b.properties[:0], whole.Properties, binding)
-	if ranked {
-		if d, ok := DelayedOf(whole.Properties); ok {
-			b.properties = sending.AppendNumber(b.properties, 0, message.PropertyPriority, int64(d.Priority))
-		}
-	}
+	b.properties = appendRank(appendCopied(b.properties[:0], whole.Properties, binding), whole.Properties, ranked)
 	b.request = sending.Request{
 		Topic: topic, QueueID: queue, SysFlag: whole.SysFlag &^ message.FlagTransactionMask, Flag: whole.Flag, BornTime: whole.BornTime, MaxReconsume: -1,
 		Properties: b.properties, Body: whole.Body, Caller: by, BornHost: whole.BornHost, StoreHost: b.host,
@@ -230,14 +225,21 @@ func appendCopied(dst, properties []byte, binding string) []byte {
 	return message.AppendPropertyAt(dst, 0, message.PropertyBinding, binding)
 }
 
-func (b *builder) addDeadLetter(ctx context.Context, original *message.Record, topic []byte, binding string, why *refusal.Error) error {
+// appendRank appends the priority that a message had when an exchange delayed it, if its destination is ranked.
+func appendRank(dst, properties []byte, ranked bool) []byte {
+	if !ranked {
+		return dst
+	}
+	if d, ok := DelayedOf(properties); ok {
+		return sending.AppendNumber(dst, 0, message.PropertyPriority, int64(d.Priority))
+	}
+	return dst
+}
+
+func (b *builder) addDeadLetter(ctx context.Context, original *message.Record, topic []byte, queue int32, ranked bool, binding string, why *refusal.Error) error {
 	dead := message.DLQTopic(letters.BindingGroup(binding))
-	properties := message.AppendWithout(nil, appendCopied(nil, original.Properties, binding), message.PropertyDLQReason, message.PropertyDLQTime,
-		message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyError, message.PropertyErrorKind)
-	properties = message.AppendPropertyAt(properties, 0, message.PropertyRetryTopic, topic)
-	properties = (&sending.DeadLetter{Reason: sending.Refused, Attempts: 1, At: b.store.Now()}).Append(properties, 0)
-	properties = message.AppendPropertyAt(properties, 0, message.PropertyErrorKind, cmp.Or(errorKinds[why.Detail], why.Limit, why.Reason.String()))
-	properties = message.AppendPropertyAt(properties, 0, message.PropertyError, why.Text)
+	mark := sending.Undelivered{Topic: string(topic), Queue: queue, Kind: cmp.Or(errorKinds[why.Detail], why.Limit, why.Reason.String()), Text: why.Text, At: b.store.Now()}
+	properties := mark.Mark(appendRank(appendCopied(nil, original.Properties, binding), original.Properties, ranked))
 	r := sending.Copy(original, []byte(dead), 0)
 	r.Properties, r.Arrived, r.Reconsumed, r.StoreHost = sending.Fitting(properties, original), true, 0, b.host
 	ctx, cancel := context.WithTimeout(ctx, creationTime)

@@ -109,7 +109,10 @@ func settingsOf(m *wire.QueueDeclare) (s queues.Settings, _ error) {
 func DeclareQueue(ctx context.Context, client *queues.Client, name string, m *wire.QueueDeclare) (*queues.Queue, error) {
 	client.AwaitAutoDelete(ctx, name)
 	if q, err := client.CurrentQueue(ctx, name); err == nil { // like RabbitMQ, it only compares the arguments then
-		return q, checkEquivalent(q, m)
+		if err = checkEquivalent(q, m); err == nil {
+			client.RenewGrant(ctx, q)
+		}
+		return q, err
 	}
 	settings, err := settingsOf(m)
 	if err != nil {

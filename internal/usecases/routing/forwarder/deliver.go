@@ -120,9 +120,9 @@ func (p *part) add(users *graph.Replica, path *graph.Path, at head, stored []byt
 
 func senderOf(users *graph.Replica, path *graph.Path) (routed.Sender, error) {
 	if path.Stop != nil {
-		return routed.Sender{Binding: path.Binding.Name, Stopped: path.Stop.Error()}, nil
+		return routed.Sender{Binding: path.Stopped.Name, Stopped: path.Stop.Error()}, nil
 	}
-	id, err := users.Identity(&path.Binding.Creator)
+	id, err := users.Sender(path.Binding)
 	return routed.Sender{Binding: path.Binding.Name, Identity: id}, err
 }
 

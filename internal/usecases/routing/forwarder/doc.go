@@ -7,8 +7,9 @@
 // # Cursors
 //
 // A queue has one main cursor. A target, which is a destination topic in one shard, gets a cursor of its own while it is behind: its
-// shard is down or slow, its topic is limited, or a message for it has come through a stopped binding. Cursors at the same offset read
-// together, and a cursor ends when it has reached the main one. So a target delays only its own copies.
+// shard is down or slow, its topic is limited, or a message for it has matched a stopped binding of the topic. Cursors at the same offset read
+// together, and a cursor ends when it has reached the main one. So a target delays only its own copies. A stopped binding from an exchange
+// holds no cursor: its copies become its dead letters, like those of a publisher.
 //
 // # Epochs
 //
@@ -20,8 +21,7 @@
 //
 // # Delayed exchanges
 //
-// A message of a delayed exchange is a timer for a topic of the server, which is a source with one binding: [graph.DueBinding]. All users
-// share that topic, so a copy that comes through a stopped binding becomes a dead letter instead of holding its target.
+// A message of a delayed exchange is a timer for a topic of the server, which is a source with one binding: [graph.DueBinding].
 //
 // # Order
 //

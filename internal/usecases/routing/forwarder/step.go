@@ -8,7 +8,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/broker/transfer/routed"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
@@ -178,7 +177,7 @@ func (s *step) addCopy(match graph.Match, r *message.Record, at head, stored []b
 	marks, knowsMarks := l.marks[shard]
 	switch {
 	case copied, match.Path.Stop != nil && covers(marks, l.current(), r):
-	case match.Path.Stop != nil && s.id.Topic.Name != admission.DelayedTopic: // there, it would hold up the messages of all users
+	case match.Path.Stop != nil && match.Path.Stopped.From.IsTopic(): // a binding from an exchange makes a dead letter
 		if !knowsMarks && at.offset < s.inherited && shard != noShard { // an earlier leader may have sent the copy, which then is no lag
 			_ = s.askForMarks(l, shard) // the next step asks again
 		}

@@ -20,7 +20,12 @@ var DueBinding = &Binding{Row: Row{ID: 1, Definition: Definition{Name: "_delayed
 type Delay struct {
 	Exchange string
 	Millis   int64
-	Stop     error // why a binding on the way there does not act now
+}
+
+// skippedDelay is a delayed exchange to which a stopped path has led.
+type skippedDelay struct {
+	at *node
+	by *Path
 }
 
 // delayMillis returns the delay that a message asks for, or 0.
@@ -37,18 +42,31 @@ func (m *Message) delayMillis() int64 {
 func (w *Walk) Delays() []Delay { return w.delays }
 
 // waitsAt reports whether the message has to wait at an exchange, and notes that.
-func (w *Walk) waitsAt(e *Exchange, by *Path) bool {
-	if !e.Delayed || !w.message.MayWait {
+func (w *Walk) waitsAt(n *node, by *Path) bool {
+	if !n.exchange.Delayed || !w.message.MayWait || w.delay > 0 {
 		return false
 	}
-	d := Delay{Exchange: e.Name, Millis: w.message.delayMillis()}
-	if by != nil {
-		d.Stop = by.Stop
+	switch millis := w.message.delayMillis(); {
+	case millis == 0:
+		return false
+	case by != nil && by.Stop != nil:
+		w.skipped = append(w.skipped, skippedDelay{n, by})
+	default:
+		w.delays = append(w.delays, Delay{n.exchange.Name, millis})
 	}
-	if d.Millis > 0 {
-		w.delays = append(w.delays, d)
+	return true
+}
+
+// passSkippedDelays finds the topics behind the delayed exchanges that only stopped paths have reached. Their copies become dead letters at
+// once, because a timer would pass the stopped binding.
+func (w *Walk) passSkippedDelays() {
+	for _, s := range w.skipped {
+		if !w.visitOf(ExchangeNode(s.at.exchange.Name)).open {
+			w.delay = w.message.delayMillis()
+			w.exchange(s.at, s.by)
+		}
 	}
-	return d.Millis > 0
+	w.skipped, w.delay = w.skipped[:0], 0
 }
 
 // followDue passes a due message to its exchange, if that still exists.

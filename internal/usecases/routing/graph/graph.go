@@ -242,6 +242,33 @@ func (g *Graph) SizeWith(d *Definition) Size {
 	return s
 }
 
+// Fan is a node with some of its bindings counted.
+type Fan struct {
+	From     Node
+	Bindings int
+}
+
+// Widest returns the topic with the most bindings, the headers or selector exchange with the most, and the other exchange with the most
+// for one key.
+func (g *Graph) Widest() (topic, headers, key Fan) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	for name, n := range g.nodes {
+		widest := &key
+		if name.IsTopic() {
+			widest = &topic
+		} else if n.exchange != nil && (n.exchange.Type == Headers || n.exchange.Type == Selector) {
+			widest = &headers
+		}
+		for _, list := range n.out {
+			if len(list) > widest.Bindings {
+				*widest = Fan{name, len(list)}
+			}
+		}
+	}
+	return topic, headers, key
+}
+
 // successors calls f for each node to which a node may pass messages. b is nil for an alternate exchange. REQUIRES: mu.
 func (g *Graph) successors(from Node, f func(to Node, b *Binding)) {
 	n := g.nodes[from]

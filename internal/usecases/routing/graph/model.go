@@ -92,7 +92,7 @@ type Definition struct {
 	Filter
 }
 
-// Creator is the user by whose current rights a binding acts.
+// Creator is the user who has made a binding. Unless the binding is declared, it acts with that user's current rights.
 type Creator struct {
 	User    string     `json:"user,omitempty"`
 	Since   time.Time  `json:"since,omitzero"` // when the user was added, because a later user may get the name
@@ -113,7 +113,7 @@ type Row struct {
 	Queues map[string]int32 `json:"queues,omitempty"`
 
 	Paused bool `json:"paused,omitempty"`
-	// Declared says that a client has made the binding, and may remove it.
+	// Declared says that a client has made the binding, and may remove it. Its rights were checked then, and it belongs to its destination.
 	Declared bool `json:"declared,omitempty"`
 	// AwaitsConsent says that the binding has no effect until the owner of its destination agrees.
 	AwaitsConsent bool `json:"awaits_consent,omitempty"`

@@ -89,34 +89,79 @@ func (r *Replica) Check(b *Binding) error {
 	case b.broken != nil:
 		return b.broken
 	}
-	return r.CheckRights(&b.Row)
+	return r.CheckRow(&b.Row)
 }
 
-// CheckRights refuses a binding whose creator may not read the source or write the destination.
-func (r *Replica) CheckRights(b *Row) error {
-	if b == &DueBinding.Row {
+// CheckRow returns why a binding is stopped, or nil. No change of users or rules stops a declared one.
+func (r *Replica) CheckRow(b *Row) error {
+	switch {
+	case b == &DueBinding.Row:
 		return nil
+	case b.Declared:
+		return r.checkApproved(b)
 	}
+	return r.CheckCreator(b)
+}
+
+// CheckCreator refuses a binding whose creator may not read the source or write the destination.
+func (r *Replica) CheckCreator(b *Row) error {
 	id, err := r.Identity(&b.Creator)
 	if err != nil {
 		return err
 	}
-	by := &broker.Caller{Identity: id}
-	if err := r.control.Admit(by, admission.Consume, b.From.Resource()); err != nil {
-		return err
-	}
-	if err := r.control.Admit(by, admission.Send, b.To.Resource()); err != nil {
-		return err
-	}
-	for _, end := range []Node{b.From, b.To} {
-		if err := r.control.Admit(by, admission.Use, end.Resource()); err != nil {
+	if !b.Declared || !r.permitsEnds(id, b) { // observing would list a declared binding, which goes on when authentication is required
+		id.Binding = b.Name
+		by := &broker.Caller{Identity: id}
+		if err := r.control.Admit(by, admission.Consume, b.From.Resource()); err != nil {
+			return err
+		}
+		if err := r.control.Admit(by, admission.Send, b.To.Resource()); err != nil {
 			return err
 		}
 	}
-	return nil
+	return r.checkApproved(b)
 }
 
-// Identity returns the identity with which the bindings of a creator act now.
+// CreatorMayBind reports whether the creator of a binding has the rights for it: now or, with strict, once authentication is required.
+func (r *Replica) CreatorMayBind(b *Row, strict bool) bool {
+	id, err := r.Identity(&b.Creator)
+	id.Strict = id.Strict || strict
+	return err == nil && r.permitsEnds(id, b)
+}
+
+func (r *Replica) permitsEnds(id admission.Identity, b *Row) bool {
+	by := &broker.Caller{Identity: id}
+	return r.control.Permits(by, admission.Consume, b.From.Resource()) && r.control.Permits(by, admission.Send, b.To.Resource())
+}
+
+var server = broker.ServerCaller()
+
+func (r *Replica) checkApproved(b *Row) error {
+	return cmp.Or(r.control.Admit(server, admission.Use, b.From.Resource()), r.control.Admit(server, admission.Use, b.To.Resource()))
+}
+
+// Sender returns the identity with which a binding stores its copies.
+func (r *Replica) Sender(b *Binding) (admission.Identity, error) {
+	if b.Declared {
+		return r.Granted(&b.Creator), nil
+	}
+	id, err := r.Identity(&b.Creator)
+	id.Binding = b.Name
+	return id, err
+}
+
+// Granted returns the identity for what belongs to a queue. It names the creator while that user exists, for the user's rate limit, and for a
+// leader of release 1.0, which checks the rights again.
+func (r *Replica) Granted(c *Creator) admission.Identity {
+	id, err := r.Identity(c)
+	if err != nil {
+		id = admission.Identity{Protocol: admission.Binding}
+	}
+	id.Granted = true
+	return id
+}
+
+// Identity returns the identity that has the current rights of a creator.
 func (r *Replica) Identity(c *Creator) (admission.Identity, error) {
 	id := admission.Identity{Protocol: admission.Binding, User: c.User, From: c.Address, Strict: c.ByKey}
 	if c.User == "" {

@@ -7,6 +7,7 @@ type Path struct {
 	Binding *Binding // the last one
 	Parent  *Path    // nil for the first
 	Stop    error    // why a binding of the series does not act now
+	Stopped *Binding // the first such binding
 
 	first int64 // the ID of the first binding
 	to    *visit
@@ -24,6 +25,7 @@ func (p *Path) Count(copies int64) {
 type Match struct {
 	Path  *Path // one that is not stopped, if there is such a path
 	First int64 // the ID of the oldest binding of the source that leads there
+	Delay int64 // ms, for which a delayed exchange on a stopped path would have kept the message
 }
 
 // visit is how the current message has reached a node.
@@ -48,6 +50,8 @@ type Walk struct {
 	number  int
 	matches []Match
 	delays  []Delay
+	skipped []skippedDelay
+	delay   int64 // of the matches that are found now
 }
 
 // NewWalk begins a walk. check says why a binding may not act, and must not use the graph.
@@ -76,6 +80,7 @@ func (w *Walk) FromExchange(name string, m *Message) []Match {
 	defer w.graph.mu.RUnlock()
 	w.begin(m)
 	w.reach(w.visitOf(ExchangeNode(name)), nil)
+	w.passSkippedDelays()
 	return w.matches
 }
 
@@ -97,12 +102,14 @@ func (w *Walk) follow(parent *Path, b *Binding) {
 	}
 	p := owner.next[b]
 	if p == nil {
-		p = &Path{Binding: b, Parent: parent, Stop: owner.Stop, first: b.ID, to: w.visitOf(b.To)}
+		p = &Path{Binding: b, Parent: parent, Stop: owner.Stop, Stopped: owner.Stopped, first: b.ID, to: w.visitOf(b.To)}
 		if parent != nil {
 			p.first = parent.first
 		}
 		if p.Stop == nil {
-			p.Stop = b.StoppedBy(w.check(b))
+			if p.Stop = b.StoppedBy(w.check(b)); p.Stop != nil {
+				p.Stopped = b
+			}
 		}
 		if owner.next == nil {
 			owner.next = map[*Binding]*Path{}
@@ -121,16 +128,16 @@ func (w *Walk) reach(v *visit, by *Path) {
 	v.message, v.open = w.number, open
 	switch {
 	case v.isTopic && again:
-		w.matches[v.match].Path = by
+		w.matches[v.match].Path, w.matches[v.match].Delay = by, 0
 	case v.isTopic:
-		v.match, w.matches = len(w.matches), append(w.matches, Match{by, by.first})
+		v.match, w.matches = len(w.matches), append(w.matches, Match{by, by.first, w.delay})
 	default:
 		w.exchange(w.graph.nodes[v.node], by)
 	}
 }
 
 func (w *Walk) exchange(n *node, by *Path) {
-	if n == nil || n.exchange == nil || w.waitsAt(n.exchange, by) {
+	if n == nil || n.exchange == nil || w.waitsAt(n, by) {
 		return
 	}
 	matched := false
