@@ -30,13 +30,14 @@ func (l *Log) fetchFrames(n int, at func(i int) (message.Position, int)) (bytes 
 		}
 		return l.read(dst, pos, size)
 	}
-	var one [1]byte
+	var scratch []byte
 	for i := range n {
 		pos, size := at(i)
-		if l.sums.get(pos) != 0 || l.ring.contains(pos, size) || pos < l.Start() {
+		if pos < l.Start() || l.ring.contains(pos, size) || l.sums.get(pos) != 0 && l.sums.get(pos+message.Position(size)-1) != 0 {
 			continue
 		}
-		if _, err := l.readVerified(one[:0], pos, 1, read); err != nil {
+		var err error
+		if scratch, err = l.readVerified(scratch[:0], pos, l.clip(pos, size), read); err != nil {
 			break
 		}
 	}

@@ -64,6 +64,11 @@ func (l *Log) readVerified(dst []byte, pos message.Position, n int, read readFun
 	if err := l.pendingAt(pos); err != nil {
 		return dst, err
 	}
+	if l.completeChunk(Span{pos, pos + message.Position(n)}, read) {
+		if out, ok, err := l.readSummed(dst, pos, n, read); ok || err != nil {
+			return out, err
+		}
+	}
 	var out []byte
 	var err error
 	if lost := l.lossAt(pos); lost != nil {
@@ -81,6 +86,17 @@ func (l *Log) readVerified(dst []byte, pos message.Position, n int, read readFun
 		return dst, err
 	}
 	return out, nil
+}
+
+// completeChunk verifies the frame behind those that were verified last, if a span needs the chunk that they share, and reports success.
+// Otherwise a sequential reader would verify each frame twice.
+func (l *Log) completeChunk(s Span, read readFunc) bool {
+	last := l.lastVerified.Load()
+	if last == nil || last.pos <= s.From || chunkStart(last.pos) >= s.To || last.pos >= min(l.Tail(), l.segmentAfter(s.From+1)) {
+		return false
+	}
+	_, err := l.readFrame(nil, last.pos, 1, read)
+	return err == nil
 }
 
 // readSummed appends a range of one segment if the sums of its chunks are known and right.

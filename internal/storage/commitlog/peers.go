@@ -16,8 +16,8 @@ const (
 	// minFetchStep is how far one request to the other replicas advances at least. It asks for twice as much, so that it has each frame
 	// that begins in the first half.
 	minFetchStep = 16 << 20
-	// droppedWait is how long a replica that has deleted a segment counts as one that may have its bytes. This log is about to delete the
-	// segment too, and other replicas have copied the records that are still needed.
+	// droppedWait is how long a replica that answers [ErrDropped] counts as one that may have the bytes. This log is probably about to
+	// delete the segment too, and other replicas have copied the records that are still needed.
 	droppedWait = time.Minute
 )
 

@@ -124,6 +124,9 @@ func (s *Shard) ReadForPeer(ctx context.Context, span commitlog.Span) ([]byte, e
 	if s.Status().Diverged {
 		return nil, errDiverged
 	}
+	if span.From >= s.log.Tail() { // it can get the bytes only from a replica that has them
+		return nil, fmt.Errorf("%w: it has never got position %d", commitlog.ErrDropped, span.From)
+	}
 	if span.To = min(span.To, s.Applied()); span.From >= span.To {
 		return nil, nil
 	}
