@@ -24,11 +24,7 @@ var (
 
 // readIntact appends verified bytes from a position on: n of them, or at least those up to the end of the frame.
 func (l *Log) readIntact(dst []byte, pos message.Position, n int) ([]byte, error) {
-	out, err := l.readVerified(dst, pos, n, l.read)
-	if err != nil && !l.opts.Alone && isUnreadable(err) { // another replica's disk may be better
-		return dst, errors.Join(l.suspect(pos), err)
-	}
-	return out, err
+	return l.readVerified(dst, pos, n, l.read)
 }
 
 // readResident is readIntact that fails if it would need the disk.
@@ -42,11 +38,6 @@ func (l *Log) readCached(dst []byte, pos message.Position, n int) ([]byte, error
 		return dst, errNotResident
 	}
 	return l.read(dst, pos, n)
-}
-
-// isUnreadable reports whether the error of a read comes from the disk.
-func isUnreadable(err error) bool {
-	return !isFull(err) && !slices.ContainsFunc([]error{ErrDropped, ErrBeyondTail, ErrClosed, ErrDamaged, ErrRepairing}, func(e error) bool { return errors.Is(err, e) })
 }
 
 // readVerified is readIntact with a function that reads unverified bytes.
@@ -102,7 +93,7 @@ func (l *Log) completeChunk(s Span, read readFunc) bool {
 // readSummed appends a range of one segment if the sums of its chunks are known and right.
 func (l *Log) readSummed(dst []byte, pos message.Position, n int, read readFunc) (out []byte, ok bool, err error) {
 	from, to := chunkStart(pos), min(chunkEnd(pos+message.Position(n)), l.Tail())
-	if to < pos+message.Position(n) || l.sums.get(from) == 0 {
+	if to < pos+message.Position(n) || l.sums.knownUntil(from, to) < chunkStart(to) {
 		return dst, false, nil
 	}
 	take := func(b []byte) {

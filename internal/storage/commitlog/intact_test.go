@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -142,6 +143,46 @@ func TestTheSumsOfChunksAreTheSameHoweverTheyAreLearnt(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestALongReadOfSmallFramesReadsTheFileOnlyAFewTimes(t *testing.T) {
+	var read atomic.Int64
+	o := Options{FS: countingFS{vfs.NewMem(), &read}, Dir: "log", SegmentBytes: 2 << 20, RingBytes: 64 << 10}
+	l, _ := open(t, o)
+	for i := uint64(1); l.Tail() < 1200<<10; i++ {
+		add(t, l, 1, i, 150)
+		require.NoError(t, l.Write())
+	}
+	require.NoError(t, errors.Join(l.Sync(), l.Close()))
+	l, _ = open(t, o)
+	want, err := l.ReadDamaged(0, 1<<20)
+	require.NoError(t, err)
+	read.Store(0)
+	got, err := l.Read(nil, 0, 1<<20)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.InDelta(t, 2<<20, read.Load(), 1<<20)
+}
+
+// countingFS counts the bytes that are read from the files which are open for writing.
+type countingFS struct {
+	vfs.FS
+	read *atomic.Int64
+}
+
+type countingFile struct {
+	vfs.File
+	read *atomic.Int64
+}
+
+func (fs countingFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.OpenReadWrite(name, c, o...)
+	return countingFile{f, fs.read}, err
+}
+
+func (f countingFile) ReadAt(b []byte, off int64) (int, error) {
+	f.read.Add(int64(len(b)))
+	return f.File.ReadAt(b, off)
 }
 
 func TestABodyThatImitatesFramesIsNotTakenForDamage(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
@@ -17,13 +18,22 @@ func (l *Log) Read(dst []byte, pos message.Position, n int) ([]byte, error) {
 	return l.readAll(dst, pos, n, l.readIntact)
 }
 
+// readStep bounds what is verified by sums at once. One wrong sum has all of that verified by frames.
+const readStep = 64 << 10
+
 // readAll is Read with a function that is like Log.readIntact.
 func (l *Log) readAll(dst []byte, pos message.Position, n int, read readFunc) (out []byte, err error) {
-	for out = dst; err == nil; {
-		done := len(out) - len(dst)
-		if out, err = read(out, pos+message.Position(done), n-done); err == nil && len(out)-len(dst) == n {
-			break
+	out, inRing := l.ring.copyOut(dst, pos, n)
+	if !inRing {
+		err = l.readable(pos, n)
+	}
+	for end := pos + message.Position(n); err == nil && len(out)-len(dst) < n; {
+		from := pos + message.Position(len(out)-len(dst))
+		to := min(end, from+readStep)
+		if known := l.sums.knownUntil(from, to); known > from && known < chunkStart(to) { // the rest needs its frames
+			to = known
 		}
+		out, err = read(slices.Grow(out, int(end-from)), from, int(to-from))
 	}
 	if err = cmp.Or(l.checkIntact(pos, n), err); err != nil {
 		return dst, err
@@ -46,12 +56,20 @@ func (l *Log) read(dst []byte, pos message.Position, n int) ([]byte, error) {
 	for n > 0 {
 		part, err := l.readPart(out, pos, n)
 		if err != nil && !errors.Is(err, errBadBlock) {
-			return dst, err
+			return dst, l.unreadable(Span{pos, pos + message.Position(l.clip(pos, n))}, err)
 		}
 		k := len(part) - len(out)
 		out, pos, n = part, pos+message.Position(k), n-k
 	}
 	return out, nil
+}
+
+// unreadable returns the error of a read. A replica treats an error of its disk as damage, because another replica's disk may be better.
+func (l *Log) unreadable(s Span, err error) error {
+	if l.opts.Alone || isFull(err) || errors.Is(err, ErrDropped) || errors.Is(err, ErrBeyondTail) || errors.Is(err, ErrClosed) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", l.addPending(s, time.Now()), err)
 }
 
 // readable says why a range cannot be read.

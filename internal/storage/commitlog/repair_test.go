@@ -284,11 +284,16 @@ func TestPagesThatTheDiskCannotReadAreFetchedFromAPeer(t *testing.T) {
 		disk.pages = []int64{5 * pageBytes, 6 * pageBytes, textSegment - pageBytes}
 		require.ErrorIs(t, r.failure(t, 21), ErrRepairing)
 
+		require.ErrorIs(t, r.Iterate(0, func(Frame) error { return nil }), ErrRepairing)
+
 		peer.damage(t, r.at[21], 50)
 		require.NoError(t, peer.Check(t.Context(), peer.with(r.peer("a"))))
 		require.ErrorIs(t, peer.failure(t, 21), ErrRepairing, "the error of another disk may pass")
 
-		require.NoError(t, r.Check(t.Context(), r.with(newReplica(t, vfs.NewMem()).peer("c"))))
+		whole := newReplica(t, vfs.NewMem()).peer("c")
+		require.False(t, r.repair(t, whole))
+		require.Len(t, disk.pages, 1, "no reader has needed the last one")
+		require.NoError(t, r.Check(t.Context(), r.with(whole)))
 		require.Empty(t, disk.pages)
 		r.requireWhole(t)
 	})

@@ -59,6 +59,14 @@ func (t sumTable) get(pos message.Position) uint32 {
 	return 0
 }
 
+// knownUntil returns where the first chunk without a sum begins from a position on, or else the start of the chunk at a limit.
+func (t sumTable) knownUntil(pos, limit message.Position) message.Position {
+	for pos = chunkStart(pos); pos < chunkStart(limit) && t.get(pos) != 0; {
+		pos += chunkBytes
+	}
+	return pos
+}
+
 // put stores the sums of consecutive chunks, of which the first contains a position.
 func (t sumTable) put(pos message.Position, sums ...uint32) {
 	for len(sums) > 0 {
