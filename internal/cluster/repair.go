@@ -51,7 +51,8 @@ func (r *Replica) serveRepair(_ uint64, c net.Conn) {
 	}
 	var b []byte
 	var err error
-	if s := r.shard.Load(); q.Record {
+	s := r.shard.Load()
+	if q.Record {
 		b, err = s.RecordForPeer(entry.Location{Position: q.Position, Size: q.Bytes})
 	} else {
 		b, err = s.ReadForPeer(r.life, commitlog.Span{From: q.Position, To: q.Position + message.Position(q.Bytes)})

@@ -47,7 +47,8 @@ func (l *Log) Health() Health {
 	defer h.mu.Unlock()
 	health := Health{LostBytes: l.DamagedBytes(), Repairs: h.count, RepairedBytes: h.bytes, Recent: slices.Clone(h.recent)}
 	for _, f := range l.damage.findings() {
-		if health.PendingBytes += int64(f.size()); health.PendingSince.IsZero() || f.since.Before(health.PendingSince) {
+		health.PendingBytes += int64(f.size())
+		if health.PendingSince.IsZero() || f.since.Before(health.PendingSince) {
 			health.PendingSince = f.since
 		}
 	}

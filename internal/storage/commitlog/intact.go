@@ -101,7 +101,8 @@ func (l *Log) readSummed(dst []byte, pos message.Position, n int, read readFunc)
 			out, ok = append(dst, b[pos-from:end]...), true
 		}
 	}
-	if l.viewCached(from, to, take); ok {
+	l.viewCached(from, to, take)
+	if ok {
 		return out, true, nil
 	}
 	var scratch buffers.Set
@@ -110,7 +111,8 @@ func (l *Log) readSummed(dst []byte, pos message.Position, n int, read readFunc)
 	if err != nil {
 		return dst, false, err
 	}
-	if take(b); ok {
+	take(b)
+	if ok {
 		return out, true, nil
 	}
 	return dst, false, nil
@@ -311,7 +313,8 @@ func (l *Log) learn(s *summer, h *Header, frame []byte) bool {
 		}
 		return true
 	}
-	if s.record(l.sums, frame, h.Position); h.Kind == KindPad {
+	s.record(l.sums, frame, h.Position)
+	if h.Kind == KindPad {
 		s.endSegment(l.sums)
 	}
 	return true

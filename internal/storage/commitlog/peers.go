@@ -133,7 +133,8 @@ func (w *patchwork) fetch(ctx context.Context) error {
 		for _, other := range copies {
 			w.take(majority(own, a.bytes, other.bytes), other.peer+" and "+a.peer)
 		}
-		if copies = append(copies, a); len(w.covered) > 0 && w.covered[0].contains(w.needed) {
+		copies = append(copies, a)
+		if len(w.covered) > 0 && w.covered[0].contains(w.needed) {
 			break
 		}
 	}

@@ -50,7 +50,8 @@ func newTrio(t *testing.T, cutOff uint64) *trio {
 			body = "precious"
 		}
 		require.True(t, c.all[0].add(b, "T", 0, body))
-		if c.commit(b); i == 0 {
+		c.commit(b)
+		if i == 0 {
 			c.precious = entry.Location{Position: b.Position(0), Size: b.Msgs[0].Size}
 		}
 	}
