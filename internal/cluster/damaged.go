@@ -26,6 +26,9 @@ func (n *Node) Mend(ctx context.Context, name string, o shard.Options, cause err
 	if !NeedsPeers(cause) {
 		return cause
 	}
+	if n.RepairAtStart(ctx, name, o, cause) {
+		return nil
+	}
 	step := n.setAside
 	if errors.Is(cause, shard.ErrNeedsVote) || !shard.HasVote(o) {
 		step = n.restoreVote

@@ -11,10 +11,12 @@ import (
 //	00 'f'               → it is being made, and is not to be believed before that is done
 //	00 'r' position u64  → the record that was kept for this position was released since they were copied
 //	00 'c'               → u64: kept records of positions before are in this copy
+//	00 'n'               → u64: how often a replica has kept records in this store
 var (
 	unfinishedKey = []byte{0, 'f'}
 	releasedKey   = []byte{0, 'r'}
 	copiedKey     = []byte{0, 'c'}
+	keepsKey      = []byte{0, 'n'}
 )
 
 func keyOfReleased(pos message.Position) []byte {
@@ -57,6 +59,21 @@ func (r Reader) Copied() (before message.Position, err error) {
 func (b *Batch) SetCopied(before message.Position) {
 	b.Set(copiedKey, binary.BigEndian.AppendUint64(nil, uint64(before)))
 }
+
+// Keeps returns the count of [Batch.SetKeeps]. The engine takes a damaged manifest for a torn one, and then opens an earlier state of the
+// store, which has a lower count.
+func (r Reader) Keeps() (count uint64, err error) {
+	err = r.Get(keepsKey, func(b []byte) error {
+		if len(b) == 8 {
+			count = binary.BigEndian.Uint64(b)
+		}
+		return nil
+	})
+	return count, err
+}
+
+// SetKeeps records how often records have been kept.
+func (b *Batch) SetKeeps(count uint64) { b.Set(keepsKey, binary.BigEndian.AppendUint64(nil, count)) }
 
 // EachKept calls f with the kept records between two positions, in order, until it returns false. They are valid until it returns.
 func (r Reader) EachKept(from, to message.Position, f func(pos message.Position, record []byte) (more bool)) error {

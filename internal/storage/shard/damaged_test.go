@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -176,4 +177,36 @@ func TestAReplicaWithADamagedKeyIndexStopsAndRebuildsIt(t *testing.T) {
 	require.NoError(t, mustOpen(t, set).Close())
 	require.Len(t, repairs, 1)
 	require.Equal(t, shard.PartViews, repairs[0].Part)
+}
+
+// Records are kept after the checkpoint, so a store without its last write still fits the log.
+func TestViewsThatHaveLostTheirKeptRecordsAreRebuilt(t *testing.T) {
+	w, leader := calmWorld(t)
+	follower := w.nodes[2]
+	var at entry.Location
+	for i := range 200 {
+		b := &shard.Batch{}
+		require.True(t, leader.add(b, "T", 0, "precious"+strings.Repeat("x", 1000)))
+		leader.submit(b)
+		if w.drain(); i == 0 {
+			at = entry.Location{Position: b.Position(0), Size: b.Msgs[0].Size}
+		}
+	}
+	leader.command(t, popOf(at))
+	giveUp(t, leader)
+	w.drain()
+	leader.Tick()
+	w.drain()
+	follower.r.CheckpointNow()
+	require.Positive(t, follower.r.Log().Start())
+
+	names, err := follower.fs.List("shard/views")
+	require.NoError(t, err)
+	manifest := "shard/views/" + slices.Max(slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "MANIFEST-") }))
+	fs := crashed(t, follower.fs)
+	whole := readAll(t, fs, manifest)
+	writeAll(t, fs, manifest, whole[:len(whole)-20])
+	r := mustOpen(t, secondOfThree(w, fs))
+	require.NoError(t, still(r, at))
+	require.NoError(t, r.Close())
 }

@@ -162,10 +162,7 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 		return k.done, err
 	})
 	if err == nil {
-		err = s.store.CommitKept(k.batch, before)
-	}
-	if err == nil {
-		err = s.store.Flush()
+		err = s.flushKept(k.batch, before)
 	}
 	if errors.Is(err, kv.ErrFull) { // during shutdown the store does not wait for free space, so the segments stay
 		return n.starts[0], nil

@@ -183,6 +183,9 @@ func RepairLog(ctx context.Context, o Options, cause error, peers []Peer) (repai
 	for _, p := range peers {
 		logs = append(logs, p.Peer)
 	}
-	options := commitlog.Options{FS: o.FS, Dir: o.FS.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes, Log: o.Log}
-	return commitlog.RepairClosed(ctx, options, damage.Position, logs)
+	options := commitlog.Options{FS: o.FS, Dir: o.FS.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, KnownSize: true, RingBytes: o.RingBytes, Log: o.Log}
+	if repaired, err = commitlog.RepairClosed(ctx, options, damage.Position, logs); repaired {
+		o.Repaired(Repair{Part: PartLog, Cause: damage.Error()})
+	}
+	return repaired, err
 }

@@ -202,7 +202,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline
 	}
-	ro.Reached, _ = s.recordedPosition(atEnd)
+	ro.Reached, _ = s.recorded(atEnd)
 	ro.Boot = o.Boot
 	if o.Boot == "" && o.FS == vfs.Default && !s.alone() {
 		ro.Boot = bootOf(o.Dir)

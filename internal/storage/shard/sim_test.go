@@ -481,7 +481,7 @@ func dumpViews(fs vfs.FS) (dump []byte, err error) {
 	}
 	err = s.Scan([]byte{0}, []byte{0xff}, func(k, v []byte) bool {
 		// Files of the key index depend on when checkpoints were made: see checkKeys. Bounds of the time index depend on restarts.
-		if k[0] != 'k' && (k[0] != 'q' || k[1] != 'b') {
+		if k[0] != 'k' && string(k) != "\x00n" && (k[0] != 'q' || k[1] != 'b') {
 			dump = fmt.Appendf(dump, "%q=%x\n", k, v)
 		}
 		return true

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,7 @@ func (s *Shard) viewsDir() string { return s.opts.FS.PathJoin(s.opts.Dir, viewsN
 // recover opens the store of the views and the log, and folds what the store does not have. A store that cannot be believed is recreated.
 func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 	if err = s.loadViews(); err == nil {
-		err = s.reachesLog()
+		err = cmp.Or(s.reachesLog(), s.checkKeeps())
 	}
 	if err == nil {
 		if err := s.checkStart(); err != nil {
