@@ -15,7 +15,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/server"
-	"github.com/metaqio/metaq/internal/storage/kv"
 )
 
 const secret = "the secret of a simulated cluster"
@@ -36,7 +35,6 @@ type machine struct {
 	leaving bool     // an operator has asked for its removal
 	learner bool     // it joins as one
 	mayExit int      // how many operations allow that
-	edited  bool     // the workload has had its folder, and may have damaged a view
 	boots   int
 	trap    func()       // called in the middle of some write to the disk
 	watch   func(string) // called with each line of the server's log
@@ -135,7 +133,7 @@ func (p *process) exit(err error) {
 		return
 	}
 	p.w.logf("%s exits: %v", p.ip, err)
-	expected := p.leaving && errors.Is(err, cluster.ErrRemoved) || p.edited && errors.Is(err, kv.ErrDamaged) // found at the block's first read
+	expected := p.leaving && errors.Is(err, cluster.ErrRemoved)
 	if err != nil && !p.excused && p.mayExit == 0 && !expected {
 		p.w.violate("node", "%s has failed on a sound disk: %v", p.ip, err)
 	}

@@ -101,7 +101,8 @@ func TestEachOperationUnderFaults(t *testing.T) {
 		"takeover":            {2, "takeover,XA,delayed,transaction"},
 		"switchover":          {3, "switchover,transform"},
 		"import":              {6, "import,export"},
-		"flipped byte":        {1, "flipped byte,change rules"},
+		"damage at rest":      {1, "damage at rest,change rules"},
+		"damage in use":       {3, "damage in use"},
 		"back up and restore": {10, "back up,retention"},
 		"archive":             {21, "archive,compression"},
 		"long retention":      {4, "long retention,pop,push"},
@@ -238,9 +239,7 @@ func (c tortured) AllowExit(address string) (end func()) {
 }
 
 func (c tortured) Folder(address string) (vfs.FS, string) {
-	m := c.w.node(address)
-	m.edited = true
-	return m.files, folder
+	return c.w.node(address).files, folder
 }
 
 func (c tortured) Isolate(addresses []string) (heal func()) {

@@ -25,10 +25,9 @@ type Cluster interface {
 	Restart(address string)
 	// Kill ends a node with SIGKILL, and keeps it down until start is called.
 	Kill(address string) (start func())
-	// AllowExit lets a node exit by itself until end is called. At any other time that is a violation, unless the node has found
-	// damaged views in a folder that the caller has had.
+	// AllowExit lets a node exit by itself until end is called. At any other time that is a violation.
 	AllowExit(address string) (end func())
-	// Folder returns the data folder of a node that is down. It is valid until the caller waits for anything.
+	// Folder returns the data folder of a node. It is valid until the caller waits for anything.
 	Folder(address string) (disk vfs.FS, folder string)
 	// Isolate cuts the links between some nodes and the others until heal is called. Clients reach both sides.
 	Isolate(addresses []string) (heal func())
@@ -97,7 +96,7 @@ func Settings(seed uint64) map[string]string {
 	settings := map[string]string{
 		"initial-user": `{"username":"` + administrator + `","password":"` + userSecret + `"}`, "require-authentication": "true",
 		"auto-create-topics": "false", "auto-create-groups": "false", "kafka-port": kafkaPort, "max-message-bytes": strconv.Itoa(maxMessageBytes),
-		"amqp-port": amqpPort, "stomp-port": stompPort,
+		"amqp-port": amqpPort, "stomp-port": stompPort, "check-bytes-per-second": "32MiB", // a round of the scrub takes 16 s
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
 		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
 	}

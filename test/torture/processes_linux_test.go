@@ -23,9 +23,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/storage/kv"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/test/torture"
 )
@@ -67,7 +65,6 @@ type node struct {
 	settings           map[string]string
 	held, frozen, slow int // how many faults make it so
 	mayExit            int // how many faults and operations allow that
-	edits              int // how often the workload has had its folder, less the exits for damaged views
 	lastFreeze         time.Time
 }
 
@@ -102,29 +99,7 @@ func startProcesses(t *testing.T, hosts *hosts, seed uint64) *processes {
 	for _, n := range c.nodes {
 		c.start(n)
 	}
-	var supervisor sync.WaitGroup
-	supervisor.Go(c.restartDamagedNodes)
-	t.Cleanup(supervisor.Wait)
 	return c
-}
-
-// restartDamagedNodes acts as a service manager for nodes that exit because of a flipped byte in their views, until the test ends.
-func (c *processes) restartDamagedNodes() {
-	for period.Sleep(c.t.Context(), time.Second) {
-		c.locked(func() {
-			for _, n := range c.nodes {
-				if n.held == 0 && n.Process != nil && n.isExitForFlippedByte(n.CheckRunning()) {
-					n.edits--
-					c.start(n)
-				}
-			}
-		})
-	}
-}
-
-// isExitForFlippedByte holds at any time after an edit, because a damaged block is found only when it is read.
-func (n *node) isExitForFlippedByte(exit error) bool {
-	return n.edits > 0 && exit != nil && strings.Contains(exit.Error(), " has failed: "+kv.ErrDamaged.Error())
 }
 
 func (c *processes) historyLog() func(string, ...any) {
@@ -227,8 +202,8 @@ func (c *processes) start(n *node) {
 // kill requires that the node has not ended by itself.
 func (c *processes) kill(n *node) {
 	if n.held++; n.held == 1 && n.Process != nil {
-		if exit := n.CheckRunning(); n.mayExit == 0 && !n.isExitForFlippedByte(exit) {
-			c.check(exit)
+		if n.mayExit == 0 {
+			c.check(n.CheckRunning())
 		}
 		n.Kill()
 	}
@@ -300,9 +275,7 @@ func (c *processes) allowExit(n *node) (end func()) {
 }
 
 func (c *processes) Folder(address string) (vfs.FS, string) {
-	n := c.find(address)
-	c.locked(func() { n.edits++ })
-	return vfs.Default, n.folder()
+	return vfs.Default, c.find(address).folder()
 }
 
 func (c *processes) StartServer(shard string) (address string, stop func()) {
@@ -358,10 +331,10 @@ func (c *processes) stop(n *node, running *localcluster.Process) {
 	defer cancel()
 	began := time.Now()
 	err := running.Stop(ctx)
-	var frozen, damaged bool
-	c.locked(func() { frozen, damaged = n.lastFreeze.After(began), n.isExitForFlippedByte(err) })
+	var frozen bool
+	c.locked(func() { frozen = n.lastFreeze.After(began) })
 	switch {
-	case err == nil, damaged:
+	case err == nil:
 	case strings.Contains(err.Error(), "signal: terminated"): // a process that has just begun has no handler for the signal yet
 	case frozen && time.Since(began) >= daemon.GracePeriod && strings.Contains(err.Error(), "exit status 1\n"): // the freeze counts towards that limit
 	default:
