@@ -51,6 +51,7 @@ func newMessageConsume() *cobra.Command {
 		Use:   "consume [-- PROGRAM [ARGUMENT…]]",
 		Short: "Consume as a group: print messages, or pass each to a program",
 		Long: "Receives the messages of a topic as a consumer group, prints and acknowledges them, until it is interrupted. A new group begins with the oldest message.\n" +
+			"Retention does not wait for a group that this command creates and nothing else uses: for a lasting consumer, run `metaq group create` first.\n" +
 			"A program gets each body on its standard input, and METAQ_MESSAGE_ID, _TOPIC, _TAG, _KEYS and _ATTEMPT in its environment.\n" +
 			"Exit code 0 acknowledges the message. After any other the message comes again, and in the end becomes a dead letter.\n" +
 			"The last line of the program's standard error goes with the message. A line like \"retry-after: 90s\" or \"retry-at: 2030-01-31T14:00:00Z\" there sets the time.",
@@ -84,7 +85,7 @@ func newMessageConsume() *cobra.Command {
 			}
 		}
 		return server.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {
-			c.api = api
+			c.api, api.Agent = api, messaging.CommandAgent
 			if api.Timeout > 0 {
 				api.Timeout, api.DialTimeout = api.Timeout+consumePoll, api.Timeout/2
 			}

@@ -131,6 +131,7 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "alarm list", rules: "Cluster:*=get"},
 	{line: "archive status", rules: "Cluster:*=get"},
 	{line: "archive topics", rules: "Cluster:*=get"},
+	{line: "topic holders", rules: "Cluster:*=get"},
 	{line: "application list", rules: "Cluster:*=get"},
 }
 

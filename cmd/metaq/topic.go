@@ -12,6 +12,6 @@ func newTopic() *cobra.Command {
 		Short:   "List, show, create, update and delete topics",
 		Example: "  metaq topic list\n  metaq topic create orders --queues 16\n  metaq topic stats orders",
 	})
-	cmd.AddCommand(newTopicList(), newTopicShow(), newTopicCreate(), newTopicUpdate(), newTopicResize(), newTopicPurge(), newTopicDelete(), newTopicStats())
+	cmd.AddCommand(newTopicList(), newTopicShow(), newTopicCreate(), newTopicUpdate(), newTopicResize(), newTopicPurge(), newTopicDelete(), newTopicStats(), newTopicHolders())
 	return cmd
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/observe/collector"
@@ -123,7 +124,9 @@ type Options struct {
 	ClusterFormat func() int
 	// MayPass asks the other shards whether a group has finished its queues there. It is nil if there are no other shards.
 	MayPass barrier.Check
-	Log     *slog.Logger
+	// Routes finds the declared queue and the bindings of a topic, for which retention waits. It may be nil, and is called without a state lock.
+	Routes func(b *Broker, topic string) Routes
+	Log    *slog.Logger
 }
 
 // Broker is one shard with its features.
@@ -136,6 +139,7 @@ type Broker struct {
 	Sampler  *collector.Sampler
 	Records  *records.Store
 	Missed   *missed.Ledger
+	Holding  *holding.Service
 	Audit    *audit.Trail
 	Importer *importing.Service
 	Salvager *salvaging.Service
@@ -284,15 +288,13 @@ func (b *Broker) assemble(o *Options) {
 	})
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})
-	b.retention = retention.New(st, reg, b.Clients, m)
-	b.retention.Size = func(topic string) int64 { return b.Sampler.Usage(topic)[0].Bytes }
-	b.retention.ChosenPartitions = b.chosenPartitions
-	b.retention.FirstPopped, b.retention.FirstNewLetters = b.pops.FirstPopped, b.letters.FirstNew
+	b.assembleRetention(o)
 	b.Archive = archiving.New(st, b.Records, reg, b.retention, disk.FileID(cmp.Or(o.Shard.FS, disk.Default), o.Shard.Dir))
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = collector.New(collector.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Missed: b.Missed, Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
+		Missed: b.Missed, Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Holding: b.retention.Holding,
+		Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,

@@ -106,9 +106,6 @@ func (b *Broker) RetainedBytes() int64 { return b.retention.RetainedBytes() }
 // RetainedUse returns the space that all replicas on the node use for topics that outlive the log.
 func (b *Broker) RetainedUse() sample.Retained { return b.retention.RetainedUse() }
 
-// KeepsAll reports whether retention deletes nothing of a topic, because it keeps unconsumed messages and has no group.
-func (b *Broker) KeepsAll(topic string) bool { return b.retention.KeepsAll(topic) }
-
 // RetainedSpace is what a topic that outlives the log takes on this node's disk; ok is false for other topics.
 func (b *Broker) RetainedSpace(topic string) (space sample.RetainedSpace, ok bool) {
 	return b.retention.RetainedSpace(topic)

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
@@ -93,7 +94,11 @@ func (l *Loop) receiveFailed(c *Caller, r *popping.Request, to Reply, err error)
 	switch {
 	case errors.Is(err, store.ErrNewGroup):
 		l.Go(to, prepare(func(ctx context.Context) error {
-			return l.b.Registry.EnsureGroupsWith(ctx, []string{string(r.Group)}, clients.NewGroupAttributes(c))
+			attributes := maps.Clone(r.GroupAttributes())
+			if attributes == nil {
+				attributes = clients.NewGroupAttributes(c)
+			}
+			return l.b.Registry.EnsureGroupsWith(ctx, []string{string(r.Group)}, attributes)
 		}, again))
 	case !errors.Is(err, store.ErrCold):
 		l.b.finish(to, err)

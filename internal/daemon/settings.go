@@ -78,13 +78,15 @@ type Settings struct {
 	ArchiveGrace      time.Duration
 	ArchiveCacheBytes int64
 
-	RetentionTime  time.Duration
-	CompactionLag  time.Duration
-	RetentionBytes int64 // 0 = no limit
-	DiskMaxUse     int   // percent
-	DiskStopUse    int   // percent
-	RetainedMaxUse int   // percent
-	ExpireOnTime   Switch
+	RetentionTime       time.Duration
+	RetentionUnconsumed Unconsumed
+	GroupAbsenceTime    time.Duration
+	CompactionLag       time.Duration
+	RetentionBytes      int64 // 0 = no limit
+	DiskMaxUse          int   // percent
+	DiskStopUse         int   // percent
+	RetainedMaxUse      int   // percent
+	ExpireOnTime        Switch
 
 	KafkaOffsetsRetention time.Duration // 0 = for ever, or AutoDuration
 
@@ -211,6 +213,15 @@ const (
 	SwitchAuto Switch = "auto"
 	SwitchOn   Switch = "on"
 	SwitchOff  Switch = "off"
+)
+
+// Unconsumed says whether the server's retention deletes awaited messages.
+type Unconsumed string
+
+// The values of retention-unconsumed.
+const (
+	KeepUnconsumed   Unconsumed = "keep"
+	DeleteUnconsumed Unconsumed = "delete"
 )
 
 // AutoDuration is the value auto of compress-after, rebuild-after and kafka-offsets-retention.

@@ -140,8 +140,16 @@ var Table = slices.Concat([]Setting{
 
 	{
 		Name: "retention-time", Group: "Retention", Default: "72h", Reloadable: true, RocketMQ: []string{"fileReservedTime"},
-		Help:    "Age at which messages are deleted, consumed or not, unless their topic has [its own retention](topics.md#retention).",
+		Help:    "Age at which messages that [nobody awaits](topics.md#retention) are deleted, unless their topic has its own retention.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionTime }, time.Minute, 20*365*24*time.Hour),
+	}, {
+		Name: "retention-unconsumed", Group: "Retention", Default: "keep", Unit: "`keep` or `delete`", Reloadable: true,
+		Help:    "With `delete`, `retention-time`, `retention-bytes` and `disk-max-use` also delete awaited messages, except in topics with `retention.unconsumed=keep`.",
+		binding: choice(func(s *Settings) *Unconsumed { return &s.RetentionUnconsumed }, KeepUnconsumed, DeleteUnconsumed),
+	}, {
+		Name: "group-absence-time", Group: "Retention", Default: "168h", Reloadable: true,
+		Help:    "Running time for which retention leaves messages for a group without members or commits.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.GroupAbsenceTime }, time.Second, 20*365*24*time.Hour),
 	}, {
 		Name: "expire-on-time", Group: "Retention", Default: "auto", Unit: "`auto`, `on` or `off`", Reloadable: true,
 		Help: "Whether messages expire at `retention-time` also while their segment has newer ones, as on a quiet server. " +
@@ -155,7 +163,7 @@ var Table = slices.Concat([]Setting{
 		binding: optionalDuration(func(s *Settings) *time.Duration { return &s.KafkaOffsetsRetention }),
 	}, {
 		Name: "retention-bytes", Group: "Retention", Default: "0", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Size of a shard's log on the disk above which the oldest segments are deleted.",
+		Help:    "Size of a shard's log on the disk above which the oldest messages that nobody awaits are deleted.",
 		binding: size(func(s *Settings) *int64 { return &s.RetentionBytes }, 0, 1<<60),
 	}, {
 		Name: "compress-after", Group: "Retention", Default: "auto", Unit: "`auto`, `off` or a duration", Reloadable: true,
@@ -187,7 +195,7 @@ var Table = slices.Concat([]Setting{
 	}, {
 		Name: "disk-max-use", Group: "Retention", Default: "85", Unit: "percent, 100 = never", Reloadable: true,
 		RocketMQ: []string{"diskSpaceCleanForciblyRatio", "cleanFileForciblyEnable"},
-		Help:     "Disk usage, as `df` reports it, above which the oldest segments are deleted early.",
+		Help:     "Disk usage, as `df` reports it, above which messages that nobody awaits are deleted early, and [topics that fill the disk](topics.md#a-short-disk) are refused.",
 		binding:  integer(func(s *Settings) *int { return &s.DiskMaxUse }, 10, 100),
 	}, {
 		Name: "disk-stop-use", Group: "Retention", Default: "90", Unit: "percent", Reloadable: true,

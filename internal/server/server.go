@@ -316,6 +316,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 			Established: n.established(name), Repaired: n.repairRecorder(name),
 		}),
 		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
+		Routes: n.routesOf,
 	}
 	if n.cluster != nil {
 		o.ClusterFormat, o.CheckFormat = n.cluster.DataFormat, n.cluster.CheckFormat
@@ -452,7 +453,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
 	if n.cluster != nil {
-		c.Logs, c.RetainedBytes, c.Shards, c.Others = n.logs, n.retainedBytes, n.routedShards, otherShards{n}
+		c.Logs, c.RetainedBytes, c.CopiedBytes, c.Shards, c.Others = n.logs, n.retainedBytes, n.copiedBytes, n.routedShards, otherShards{n}
 	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {
@@ -471,6 +472,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes
 	c.RetentionTime, c.RetentionBytes = s.RetentionTime, s.RetentionBytes
+	c.DeleteUnconsumed, c.GroupAbsence = s.RetentionUnconsumed == daemon.DeleteUnconsumed, s.GroupAbsenceTime
 	c.CompactionLag, c.FollowerWait = s.CompactionLag, s.RetentionFollowerWait
 	c.DiskMaxUse, c.DiskStopUse = float64(s.DiskMaxUse)/100, float64(s.DiskStopUse)/100
 	c.RetainedMaxUse, c.ExpireOnTime = float64(s.RetainedMaxUse)/100, n.expiresOnTime(s.ExpireOnTime)

@@ -174,6 +174,7 @@ var groupAttributes = map[string]attribute{
 	popping.AttributePriorityFactor:  {max: 100},
 	popping.AttributePrefetch:        {min: 1, max: 4096},
 	entry.AttributeExpires:           {values: []string{"true", "false"}},
+	entry.AttributeCommandsOnly:      {values: []string{"true", "false"}},
 	clients.AttributeFIFOTopics:      {values: []string{clients.Ordered, clients.Parallel}},
 	lite.AttributeModel:              {values: []string{lite.Shared, lite.Exclusive}},
 	lite.AttributeQuota:              {min: -1, max: 1<<63 - 1},

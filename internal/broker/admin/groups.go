@@ -40,7 +40,7 @@ func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden 
 	default:
 		g.Forbidden = slices.Insert(slices.Clone(g.Forbidden), at, topic)
 	}
-	g.Attributes = entry.WithoutExpiry(g.Attributes)
+	g.Attributes = entry.Established(g.Attributes)
 	return a.f.Store.Do(ctx, &entry.PutGroup{Group: g, Actor: a.caller.Actor()})
 }
 
@@ -63,7 +63,7 @@ func (a *Admin) planGroup(g entry.Group, created int) ([]entry.Command, error) {
 			return nil, err
 		}
 	}
-	attributes, err := changeGroupAttributes(entry.WithoutExpiry(old.Attributes), g.Attributes) // a configured group expires only on request
+	attributes, err := changeGroupAttributes(entry.Established(old.Attributes), g.Attributes) // a configured group expires only on request
 	if err := cmp.Or(err, checkLimits(old.Attributes, attributes)); err != nil {
 		return nil, err
 	}

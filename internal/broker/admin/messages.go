@@ -99,7 +99,10 @@ func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 // GiveUpUnarchived deletes the expired segments that are kept only because they are not yet archived. It returns the number of lost
 // messages by topic. A dry run only counts.
 func (a *Admin) GiveUpUnarchived(ctx context.Context, dryRun bool) (map[string]int64, error) {
-	before := a.f.Retention.Due()
+	before, err := a.f.Retention.Due()
+	if err != nil {
+		return nil, err
+	}
 	lost, err := a.f.Archive.Unarchived(before)
 	if err != nil || dryRun || len(lost) == 0 {
 		return lost, err
@@ -163,8 +166,10 @@ func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _
 	if _, ok := a.f.Store.Topic(topic); !ok {
 		return 0, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
-	if err := cmp.Or(a.checkDeletable(topic), a.f.Branches.CheckUnused(topic)); err != nil {
-		return 0, err
+	if topic != message.TopicTransactionStale { // a purge dismisses the abandoned transactions
+		if err := cmp.Or(a.checkDeletable(topic), a.f.Branches.CheckUnused(topic)); err != nil {
+			return 0, err
+		}
 	}
 	var topics []string
 	for _, c := range a.deletions(topic) {
@@ -200,7 +205,7 @@ func (a *Admin) RetainedUntil(topic string, queueID int32) message.QueueOffset {
 	return w.EndAt(a.f.Store.Shard.Log().Start())
 }
 
-// FirstUnfinished is the offset of a queue before which all groups of its topic have finished all messages.
+// FirstUnfinished is the offset of a queue before which nobody awaits a message.
 func (a *Admin) FirstUnfinished(topic string, queueID int32) message.QueueOffset {
 	w, exists := a.f.Store.Window(topic, queueID)
 	if !exists {

@@ -21,6 +21,7 @@ import (
 
 // Client calls one server or cluster. It keeps no connection open.
 type Client struct {
+	Agent string // replaces the User-Agent of Go
 	// Address is the host:port of any of the server's ports, or the URL of a proxy. Several addresses, separated by ";", are tried in
 	// order.
 	Address string
@@ -110,6 +111,9 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 		return fmt.Errorf("TLS was asked for, but the address begins with %s://: leave that out", r.URL.Scheme)
 	}
 	r.Header.Set("Content-Type", "application/json")
+	if c.Agent != "" {
+		r.Header.Set("User-Agent", c.Agent)
+	}
 	dialer := net.Dialer{Timeout: cmp.Or(c.DialTimeout, c.Timeout/2)} // so that it fails as a dial, and the next address is tried
 	secure := tlsDialer{tls.Dialer{NetDialer: &dialer, Config: c.TLS}}
 	transport := &http.Transport{DialContext: dialer.DialContext, DialTLSContext: secure.dial, DisableKeepAlives: true}

@@ -12,12 +12,14 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/archival"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (v *view) storage() (*ui.Page, error) {
 	status, err := v.Archival.ArchiveStatus(v.ctx, v.caller)
 	topics, errTopics := v.Archival.TopicSpaces(v.ctx, v.caller, v.paging())
-	if err = cmp.Or(err, errTopics); err != nil {
+	held, errHeld := v.Manage.Holders(v.ctx, v.caller, manage.HolderQuery{Paging: manage.Paging{Limit: manage.MaxLimit}})
+	if err = cmp.Or(err, errTopics, errHeld); err != nil {
 		return nil, err
 	}
 	p := v.LivePage("Storage", "What topics take on the disks and in the archive.")
@@ -41,7 +43,7 @@ func (v *view) storage() (*ui.Page, error) {
 		})
 	}
 	totals := ui.Facts{v.Fact("Archive", address), v.Fact("On each replica", bytesOf(status.DiskBytes)), v.Fact("In the archive", bytesOf(status.ArchiveBytes))}
-	return p.Add(v.missing(status.Missing), v.Card("Total", totals), v.Card("Shards", v.shardSpace(status.Shards)),
+	return p.Add(v.missing(status.Missing), v.Card("Total", totals), v.Card("Shards", v.shardSpace(status.Shards)), v.Card("Holders", v.holders(held.Items)),
 		v.Card("Topics", v.Continued(v.topicSpace(topics.Items), topics.Next, topics.Total)), v.Card("Owners", v.ownerSpace(status.Owners))), nil
 }
 

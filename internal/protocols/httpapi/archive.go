@@ -14,6 +14,7 @@ func (a *API) archiveRoutes(r routes) {
 			return m.ArchiveStatus(ctx, c)
 		})
 	route(r, "GET /archive/topics", "list-topic-space", "List what topics take on the disk and in the archive", direct(m.TopicSpaces))
+	route(r, "GET /holders", "list-holders", "List for whom retention leaves messages", direct(a.opts.Manage.Holders))
 	route(r, "POST /archive/verify", "verify-archive", "Read and check the next objects of the archive",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body archival.VerifyRequest }) (archival.VerifyStep, error) {
 			return m.VerifyArchive(ctx, c, in.Body)

@@ -30,6 +30,7 @@ type receiving struct {
 	Ordered   bool   `query:"ordered" doc:"A queue gives nothing more until what it gave is acknowledged."`
 	Attempt   string `query:"attempt" maxLength:"128" doc:"With ordered: a request that repeats this name gets the same messages."`
 	From      string `query:"from" enum:"earliest,latest" default:"earliest" doc:"Where a new group begins; latest skips only a queue with old messages (new-group-start-bytes)."`
+	Agent     string `header:"User-Agent" hidden:"true"`
 }
 
 const defaultInvisible = 30 * time.Second
@@ -64,7 +65,7 @@ func (a *API) consumeRoutes(r routes) {
 			return listed(m.Receive(ctx, c, messaging.Receive{
 				Topic: in.Topic, Group: in.Group, Max: in.Max, Wait: in.Wait.value, Invisible: cmp.Or(in.Invisible.value, defaultInvisible),
 				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
-				Readmit: func() error { return a.readmit(exchangeOf(ctx)) },
+				ByCommand: in.Agent == messaging.CommandAgent, Readmit: func() error { return a.readmit(exchangeOf(ctx)) },
 			}))
 		})
 	routeNoContent(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {

@@ -196,6 +196,7 @@ var routeRules = map[string]routeRule{
 
 	// Backups. The bytes of a shard do not pass the control shard's leader.
 	"GET /archive":          {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /holders":          {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /archive/topics":   {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /archive/verify":  {action: admission.Operate, resource: admission.Cluster},
 	"POST /archive/recover": {action: admission.RecoverShard, resource: admission.Shard},

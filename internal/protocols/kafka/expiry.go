@@ -104,6 +104,9 @@ func (w *sweep) run(ctx context.Context) error {
 	if err := w.claim(empty, func(some []unusedGroup) error { return w.expire(ctx, some, false) }); err != nil {
 		return err
 	}
+	if old, err = w.withoutHolders(ctx, old); err != nil {
+		return err
+	}
 	if err := w.claim(old, func(some []unusedGroup) error { return w.expire(ctx, some, true) }); err != nil {
 		return err
 	}
@@ -156,6 +159,17 @@ func (w *sweep) classify(unused []unusedGroup, haveOffsets []bool) (empty, old, 
 		}
 	}
 	return empty, old, unstored
+}
+
+// withoutHolders leaves out the groups for which messages stay, unless this coordinator has seen their whole retention pass. A stored time
+// also passes while the clock is wrong, and while the data lie in a backup.
+func (w *sweep) withoutHolders(ctx context.Context, old []unusedGroup) ([]unusedGroup, error) {
+	doubted := func(g unusedGroup) bool { return time.Since(g.last) < w.retention }
+	if !slices.ContainsFunc(old, doubted) {
+		return old, nil
+	}
+	holding, err := w.opts.Manage.HoldingGroups(ctx, namesOf(old))
+	return slices.DeleteFunc(old, func(g unusedGroup) bool { return doubted(g) && holding[g.name] }), err
 }
 
 // claim calls write for those groups that are still unused, and delays their joins and commits meanwhile.

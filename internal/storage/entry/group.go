@@ -13,6 +13,10 @@ const AttributeLiteParent = "lite.bind.topic"
 // AttributeExpires is the attribute of a group that is deleted when Kafka's clients no longer use it. Its value is then "true".
 const AttributeExpires = "kafka.expires"
 
+// AttributeCommandsOnly is the attribute of a group that a command has created, and that nothing else has used. Such a group holds no
+// messages. Its value is then "true".
+const AttributeCommandsOnly = "commands.only"
+
 // Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
 	Name string
@@ -43,10 +47,20 @@ func (g *Group) Forbids(topic []byte) bool {
 // Expires reports whether the group has [AttributeExpires].
 func (g *Group) Expires() bool { return g.Attributes[AttributeExpires] == "true" }
 
-// WithoutExpiry returns a group's attributes without [AttributeExpires]. It does not change its argument.
-func WithoutExpiry(attributes map[string]string) map[string]string {
+// CommandsOnly reports whether the group has [AttributeCommandsOnly].
+func (g *Group) CommandsOnly() bool { return g.Attributes[AttributeCommandsOnly] == "true" }
+
+// EstablishedBy reports whether a use ends [AttributeExpires] or [AttributeCommandsOnly], which last while only one kind of client uses the
+// group. use has the attributes that the use would give a new group.
+func (g *Group) EstablishedBy(use map[string]string) bool {
+	return g.Expires() && use[AttributeExpires] == "" || g.CommandsOnly() && use[AttributeCommandsOnly] == ""
+}
+
+// Established returns a group's attributes without [AttributeExpires] and [AttributeCommandsOnly]. It does not change its argument.
+func Established(attributes map[string]string) map[string]string {
 	rest := maps.Clone(attributes)
 	delete(rest, AttributeExpires)
+	delete(rest, AttributeCommandsOnly)
 	if len(rest) == 0 {
 		return nil
 	}

@@ -63,14 +63,23 @@ func (c *TrimQueues) ParseBody(b []byte) error {
 // FormatRetention is the data format of a topic that outlives the log without an archive, has changed its cleanup policy, or has its own times for compaction.
 const FormatRetention = 19
 
-// AttributeUnconsumed says whether retention deletes the messages that a group has not finished. KeepUnconsumed needs [FormatRouting].
+// FormatAwaited is the data format of a topic that is retained for awaited messages without [KeepUnconsumed]. Earlier releases would delete them.
+const FormatAwaited = 20
+
+// HasOwnRetention reports whether the attributes of a topic limit the age or the size of its messages.
+func HasOwnRetention(attributes map[string]string) bool {
+	return attributes[AttributeRetentionTime] != "" || LimitsSize(attributes)
+}
+
+// AttributeUnconsumed says whether retention deletes awaited messages; without it, only the topic's own retention does.
+// KeepUnconsumed needs [FormatRouting].
 const (
 	AttributeUnconsumed = "retention.unconsumed"
 	DeleteUnconsumed    = "delete"
 	KeepUnconsumed      = "keep"
 )
 
-// KeepsUnconsumed reports whether retention spares the messages that a group of the topic has not finished.
+// KeepsUnconsumed reports whether even the topic's own retention spares the messages that a group has not finished.
 func (t *Topic) KeepsUnconsumed() bool { return t.Attributes[AttributeUnconsumed] == KeepUnconsumed }
 
 // RetainTopic sets whether a topic's messages survive a later [DropLog].

@@ -15,6 +15,7 @@ const reportLifetime = 5 * time.Second
 type DiskReport struct {
 	Node       string           `json:"-"`                    // the sender's address, set by the receiver
 	Use        float64          `json:"use"`                  // the used fraction of the disk
+	Size       int64            `json:"size,omitempty"`       // of the disk; 0 from release 1.0.0
 	DropBefore message.Position `json:"dropBefore,omitempty"` // deleting the log before it is this shard's part in meeting disk-max-use
 	Refusing   bool             `json:"refusing,omitempty"`   // the disk is above disk-stop-use, or full
 	// RetainedFull says that the topics which outlive the log have more than their share of the disk.

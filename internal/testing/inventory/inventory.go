@@ -52,7 +52,7 @@ var Kinds = []Kind{
 		"KindPostponePop", "KindOwnQueues",
 	}},
 	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "deadletters.resendTable"}},
-	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets", "missed.counts"}},
+	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets", "missed.counts", "holding.absences"}},
 	{"Sequences", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindProducerBatch"}},
 	{"Open Kafka transactions", fates{Kept, Blocks, Dropped, Dropped, Dropped, Dropped, Dropped}, []string{
 		"KindTransactionBatch", "kafkatxn.rows", "kafkatxn.offsetsRows",

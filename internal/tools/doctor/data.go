@@ -76,6 +76,7 @@ func checkData(f *findings, s daemon.Settings) {
 	checkShards(f, dir)
 	for _, log := range slices.DeleteFunc(logs, inTransit) {
 		checkSegments(f, log, time.Now())
+		checkHolders(f, filepath.Dir(log))
 		checkShardFiles(f, filepath.Dir(log), inUse, s, time.Now())
 	}
 }

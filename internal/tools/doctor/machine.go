@@ -92,7 +92,7 @@ func checkDisk(f *findings, s daemon.Settings) {
 	case s.DiskStopUse > 0 && use > s.DiskStopUse:
 		f.add(Fail, "disk", found, fmt.Sprintf("free some space: sends are refused above %d %% (disk-stop-use)", s.DiskStopUse))
 	case s.DiskMaxUse > 0 && use > s.DiskMaxUse:
-		f.add(Warn, "disk", found, fmt.Sprintf("free some space: old segments are dropped early above %d %% (disk-max-use)", s.DiskMaxUse))
+		f.add(Warn, "disk", found, fmt.Sprintf("free some space: above %d %% (disk-max-use), messages that nobody awaits are deleted early, and growing topics are refused", s.DiskMaxUse))
 	case free < 2*s.SegmentBytes*int64(shardsOnDisk(s)):
 		f.add(Warn, "disk", found, "there is no room for two segments (segment-bytes) of each shard")
 	case system.FreeFiles >= 0 && system.FreeFiles < 1000:

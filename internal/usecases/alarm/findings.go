@@ -71,10 +71,12 @@ func (fs *findings) examine(s *sample.Sample) {
 		fs.binding(&s.Bindings[i], s.At)
 	}
 	fs.retained(s.Replicas)
+	fs.disks(s.Replicas)
 	for i := range s.Replicas {
 		fs.node(&s.Replicas[i])
 		if s.Replicas[i].Leads {
 			fs.shard(&s.Replicas[i])
+			fs.holding(&s.Replicas[i])
 		}
 	}
 	fs.sites(s)
@@ -242,7 +244,6 @@ func (fs *findings) node(r *sample.Replica) {
 		fs.check(ReplicaFailed, r.Node, 1).say("Shard %s on node %s has failed: %s", r.Shard, r.Node, r.Failure)
 		return
 	}
-	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
 	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
 	f := fs.check(SlowSync, r.Node, r.Sync.Seconds())
 	if r.Hangs != "" {

@@ -17,6 +17,7 @@ const (
 	LagAge               Kind = "lag-age"
 	RetryRate            Kind = "retry-rate"
 	NoConsumer           Kind = "no-consumer"
+	GroupAbsent          Kind = "group-absent"
 	UnequalSubscriptions Kind = "unequal-subscriptions"
 	OffsetJump           Kind = "offset-jump"
 	Breaker              Kind = "breaker"
@@ -39,6 +40,8 @@ const (
 	RemovalStalled       Kind = "removal-stalled"
 	ResizeStalled        Kind = "resize-stalled"
 	Disk                 Kind = "disk"
+	EarlyDeletion        Kind = "early-deletion"
+	DiskShort            Kind = "disk-short"
 	DiskFull             Kind = "disk-full"
 	RetainedSpace        Kind = "retained-space"
 	SlowSync             Kind = "slow-sync"
@@ -102,6 +105,8 @@ var kinds = []KindInfo{
 		"Look at the consumers' logs and at the services that they call.", 1, 300, Warning},
 	{NoConsumer, ofGroup, "messages", "Messages wait for a group that has no consumer.",
 		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 0, 300, Warning},
+	{GroupAbsent, ofGroup, "percent", "Messages wait for a group that has gone away. After `group-absence-time` retention deletes them.",
+		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 14, 0, Warning},
 	{UnequalSubscriptions, ofGroup, "", "Members of the group differ in topics, filters or model, share a client id, or get a FIFO topic in parallel.",
 		"`metaq group members GROUP` says what differs. Give each application its own group.", 0, 600, Warning},
 	{OffsetJump, ofGroup, "messages", "The group skips or repeats messages, although no administrator has reset it.",
@@ -146,8 +151,12 @@ var kinds = []KindInfo{
 		"Repeat `metaq cluster rebalance` with the same `--shards` to see what is left; give the former number to cancel it.", 7 * 24 * 3600, 0, Warning},
 	{ResizeStalled, ofShard, "seconds", "The resize of a topic takes long, and its ordered consumers wait.",
 		"Run `metaq cluster status`, and see that each of the topic's shards has a leader; the resize then goes on by itself.", 600, 0, Warning},
-	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
-		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
+	{EarlyDeletion, ofShard, "", "`retention-bytes` or `disk-max-use` deletes messages that nobody awaits before `retention-time`.",
+		"Enlarge the disk or the limit, or lower `retention-time`.", 0, 0, Warning},
+	{DiskShort, ofShard, "topics", "The disk runs short, so sends to the topics that fill it are refused.",
+		"See `metaq topic holders`; consume or purge those topics, or enlarge the disk.", 0, 0, Critical},
+	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` finished messages are deleted early, and growing backlogs are refused.",
+		"See `metaq topic holders`. Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",
 		"Free or add space, but delete nothing in the data folder; the node resumes by itself.", 0, 0, Critical},
 	{RetainedSpace, ofNode, "percent", "The topics that are kept longer than the log fill their share of the disk: at `retained-max-use` sends to them are refused.",

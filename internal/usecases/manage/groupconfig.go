@@ -78,7 +78,7 @@ func (ch *GroupChange) store(ctx context.Context, s Shard, g entry.Group) (Group
 	set(&g.RetryMaxTimes, ch.RetryMax)
 	set(&g.RetryQueues, ch.RetryQueues)
 	set(&g.TimeoutMinutes, ch.TimeoutMinutes)
-	g.Attributes = attributeEdits(entry.WithoutExpiry(g.Attributes), ch.Attributes) // each change ends the expiry unless it asks for it
+	g.Attributes = attributeEdits(entry.Established(g.Attributes), ch.Attributes) // each change ends the expiry unless it asks for it
 	err := s.admin().PutGroup(ctx, g)
 	g, _ = s.Group(g.Name)
 	return groupConfig(&g), WithDefaultReason(err, refusal.InvalidParameter)

@@ -254,7 +254,8 @@ func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shard
 func (ch *TopicChange) unconsumedCuts(m *Service, t *entry.Topic) map[string]shardCut {
 	cuts, c := map[string]shardCut{}, m.catalog.Config()
 	for shard, own := range t.Configs(m.shards()) {
-		if !own.KeepsUnconsumed() || cmp.Or(ch.Shard, shard) != shard {
+		was, becomes := own.Attributes[entry.AttributeUnconsumed], ch.Attributes[entry.AttributeUnconsumed]
+		if was == becomes || was == entry.DeleteUnconsumed || cmp.Or(ch.Shard, shard) != shard {
 			continue
 		}
 		after := maps.Clone(own.Attributes)

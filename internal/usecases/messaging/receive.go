@@ -23,11 +23,15 @@ type Receive struct {
 	Ordered         bool   // a queue delivers nothing more until its delivered messages are acknowledged
 	Attempt         string // identifies an ordered request, so that it can be retried
 	FromLatest      bool   // a new group skips old messages
+	ByCommand       bool   // see popping.Request
 	Shard           string
 	Queue           *int32
 	// Readmit, if it is set, judges the caller's credential again before messages are returned: shards cannot verify a token or a session.
 	Readmit func() error
 }
+
+// CommandAgent is the User-Agent with which MetaQ's commands receive.
+const CommandAgent = "metaq-command"
 
 // Delivery is a message that was received.
 type Delivery struct {
@@ -40,7 +44,7 @@ func (r *Receive) Request() (*popping.Request, error) {
 	kind, text, err := browse.Expression(r.Tag, r.SQL)
 	return &popping.Request{
 		Group: []byte(r.Group), Topic: []byte(r.Topic), QueueID: queueOrAny(r.Queue), Max: r.Max, Invisible: r.Invisible.Milliseconds(), Wait: r.Wait,
-		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt),
+		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt), ByCommand: r.ByCommand,
 	}, err
 }
 

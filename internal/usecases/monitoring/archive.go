@@ -17,6 +17,10 @@ func archiveFamilies() []family {
 	topics.heading = aboutArchive
 	return []family{
 		topics,
+		now(aboutLog, "metaq_awaited_bytes", "Estimated bytes of the messages that retention leaves for groups, queues, bindings and the operator; 0 on a follower.",
+			func(s *scrape) float64 { return float64(s.broker.Held().Bytes) }),
+		now(aboutLog, "metaq_disk_refused_topics", "Topics whose sends are refused because they fill the disk.",
+			func(s *scrape) float64 { return float64(s.broker.Held().Refused) }),
 		now(aboutArchive, "metaq_retained_bytes", "Bytes that the shard's topics which outlive the log without an archive take on this disk, or are going to.",
 			func(s *scrape) float64 { return float64(s.broker.RetainedBytes()) }),
 		now(aboutArchive, "metaq_retained_use_ratio", "Part of retained-max-use that all shards of the node take; above 1, sends to those topics are refused.",

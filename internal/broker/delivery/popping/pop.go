@@ -44,9 +44,21 @@ type Request struct {
 	Subscriber string
 	// Member is the ID of a gRPC client. Its calls may come through several connections and nodes.
 	Member string
+	// ByCommand says that one of MetaQ's commands receives.
+	ByCommand bool `cbor:",omitempty"`
 
 	Client    *clients.Client // set by the broker
 	Exclusive bool            // set by the broker for gRPC: the request is refused while members pull the topic, and follows a FIFO group
+}
+
+var commandsOnly = map[string]string{entry.AttributeCommandsOnly: "true"}
+
+// GroupAttributes returns those that the request asks for if it creates its group. They must not be changed.
+func (r *Request) GroupAttributes() map[string]string {
+	if r.ByCommand {
+		return commandsOnly
+	}
+	return nil
 }
 
 // Only selects whether a pop leases messages, or only looks at them.
@@ -132,7 +144,7 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 		}
 		return q, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
 	}
-	if p.store.MustEndExpiry(q.group) {
+	if p.store.MustEstablish(q.group, r.GroupAttributes()) {
 		return q, store.ErrNewGroup
 	}
 	if r.Exclusive && r.Subscriber == "" && (q.group.Orderly || clients.OrdersTopic(&q.group.Group, &q.dest.Config.Topic)) {

@@ -51,7 +51,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		}
 		return CommitKnown, refusal.Missing(refusal.GroupNotFound, "Group %s not exist!", r.Group)
 	}
-	if p.store.MustEndExpiry(g) {
+	if p.store.MustEstablish(g, nil) {
 		return CommitKnown, store.ErrCold
 	}
 	d := p.tx.Find(r.Topic)

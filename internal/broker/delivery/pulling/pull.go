@@ -98,7 +98,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 			return store.ErrNewGroup
 		}
 		q.group = &group.Group{Group: entry.DefaultGroup(string(r.Group))} // a later pull makes it
-	} else if p.store.MustEndExpiry(q.group) {
+	} else if p.store.MustEstablish(q.group, nil) {
 		return store.ErrNewGroup
 	}
 	if !q.group.ConsumeEnable {

@@ -43,15 +43,18 @@ type destination struct {
 	exampleTag string // the first ambiguous tag, kept so that counting does not allocate
 }
 
-// retainedRefusal says why retained-max-use refuses sends to a topic, or is nil. A retry has to be stored in any case.
+// retainedRefusal says why a short disk or retained-max-use refuses sends to a topic, or is nil. The latter spares retries.
 func (p *Pass) retainedRefusal(d *destination) *refusal.Error {
+	if growing := p.store.RefusingGrowth.Load(); growing != nil && (*growing)[d.queues] != nil {
+		return (*growing)[d.queues]
+	}
 	why := p.store.RefusingRetained.Load()
 	switch {
 	case why == nil || d.queues == nil || d.name[0] == '%':
 		return nil
 	case d.topic.KeepsUnconsumed():
 		return (*p.store.RefusingUnconsumed.Load())[d.queues]
-	case d.queues.Retained() && !d.queues.CreatedCompacted():
+	case p.store.HasShare(&d.topic.Topic, d.queues):
 		return why
 	}
 	return nil

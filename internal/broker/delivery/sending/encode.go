@@ -15,6 +15,9 @@ import (
 
 // add encodes one message into the batch. For a copy it may return ErrPropertiesTooLarge.
 func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, park *parking) (Ticket, error) {
+	if r.Parked != 0 && r.Prepared == 0 && !r.lean {
+		d.countParked(r, -1)
+	}
 	var rec message.Record // a literal would be built elsewhere and copied
 	rec.Topic, rec.Body, rec.QueueID, rec.Flag, rec.SysFlag = d.name, r.Body, queueID, r.Flag, p.sysFlag(r, d)
 	rec.BornTime, rec.ReconsumeTimes, rec.PreparedOffset = r.BornTime, r.Reconsumed, int64(r.Prepared)

@@ -52,10 +52,20 @@ func (p *Pass) sendTimed(r *Request, d *destination, queueID int32, info *scanne
 		return Ticket{}, refusal.New(refusal.Busy, "[OVERLOAD]system busy: %d messages wait for their time, the limit is %d (max-timers)", n, p.tx.Config.MaxTimers)
 	}
 	ticket, err := p.add(r, d, queueID, info, &park)
+	if err == nil && park.on() && !d.trial {
+		d.countParked(r, 1)
+	}
 	if err == nil && park.on() && !r.internal && !d.trial {
 		p.meters.Stats.Timings.Observe(metrics.Delay, time.Duration(max(park.due-p.store.Now(), 0))*time.Millisecond, 1)
 	}
 	return ticket, err
+}
+
+// countParked counts a delayed message towards its topic, with the sign -1 at its delivery. Its properties change in between.
+func (d *destination) countParked(r *Request, sign int64) {
+	if d.queues != nil {
+		d.queues.Parked.Add(sign * int64(len(r.Body)+memberOverhead))
+	}
 }
 
 // parkingOf decides when and where: a delay level beats the timer properties, and

@@ -57,6 +57,9 @@ func (s *Service) WatchDisk() (u diskUse) {
 	if why != nil && s.pinnedByArchive.Load() {
 		why.Text += "; old messages stay because the archive lacks them: see metaq archive status"
 	}
+	if why != nil && len(s.holding.Latest().Holders) > 0 {
+		why.Text += "; metaq topic holders shows for whom messages stay"
+	}
 	switch before := s.store.Refusing.Swap(why); {
 	case why == nil && before != nil:
 		s.store.Log.Info("sends are accepted again", "disk_use", use)

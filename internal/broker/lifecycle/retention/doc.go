@@ -1,5 +1,5 @@
 // Package retention deletes old messages by age, size and disk use, compacts topics, and makes the broker refuse sends while the disk is
-// too full. Each shard has one [Service].
+// too full. Each shard has one [Service]. Package holding says which messages are awaited, and those stay.
 //
 // Before a log segment is deleted, the stored messages (records) that are still needed, such as those of delayed messages, are copied to
 // the shard's key-value store under their old log position (see package shard). The alternative, appending the records to the log again,
@@ -12,5 +12,6 @@
 // retained topic are also copied to the key-value store, once. That store is used because snapshots, backups and repairs already include
 // it; separate files would need support in each of these features.
 //
-// A topic that keeps its unconsumed messages is retained from the moment at which the log would drop one of them.
+// Any other topic is retained while the log would drop one of its protected messages: see keep.go. Segments stay if such copies would take
+// more space than their deletion frees: see plan.go.
 package retention

@@ -32,6 +32,7 @@ func (e *expiry) runOnce(ctx context.Context) error {
 		return nil
 	}
 	e.last = now
+	e.s.holding.FindReaders()
 	for some := range slices.Chunk(e.s.topicsOfTheLog(), commandsPerEntry) {
 		var trims []trim
 		for _, t := range some {
@@ -50,7 +51,7 @@ func (e *expiry) runOnce(ctx context.Context) error {
 	return nil
 }
 
-// topicsOfTheLog lists the topics and light queues that have messages, and keep them, once finished, no longer than the log does.
+// topicsOfTheLog lists the topics and light queues that have messages, and keep them, unless they are awaited, no longer than the log does.
 func (s *Service) topicsOfTheLog() (list []*queue.Topic) {
 	st := s.store
 	st.Shard.RLock()
@@ -58,7 +59,7 @@ func (s *Service) topicsOfTheLog() (list []*queue.Topic) {
 	limits, listed := s.limitsOfTopics(), map[*queue.Topic]bool{}
 	st.Queues.Each(func(name string, q *queue.Queue) {
 		t := q.Topic()
-		if q.Indexed() >= q.End() || listed[t] || t.Retained() && !s.keeps(name) || limits[name].time > 0 || message.IsSystemTopic(name) || s.hasObjects(name) {
+		if q.Indexed() >= q.End() || listed[t] || t.Retained() && !s.holding.PolicyOf(name).Protects() || limits[name].time > 0 || message.IsSystemTopic(name) || s.hasObjects(name) {
 			return
 		}
 		if config := st.Topics.Get([]byte(name)); config == nil || !config.Compacted() {

@@ -19,8 +19,11 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/missed"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -44,11 +47,18 @@ type rig struct {
 	fs       *vfs.MemFS
 	faults   errorfs.Injector // may be nil
 	producer *sending.Service
+	missed   *missed.Ledger
+
+	routes         map[string]holding.Routes
+	firstNewLetter message.QueueOffset
+	format         int // of the folder
+	hasOlderNode   bool
+	diskUse        int // percent; 0: not known
 }
 
 func inBubble(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, fs: vfs.NewCrashableMem()}
+		r := &rig{t: t, fs: vfs.NewCrashableMem(), routes: map[string]holding.Routes{}}
 		r.open()
 		defer func() { r.close() }()
 		test(t, r)
@@ -56,7 +66,7 @@ func inBubble(t *testing.T, test func(*testing.T, *rig)) {
 }
 
 func (r *rig) options() shard.Options {
-	var fs vfs.FS = r.fs
+	var fs vfs.FS = sizedDisk{r.fs, &r.diskUse}
 	if r.faults != nil {
 		fs = errorfs.Wrap(fs, r.faults)
 	}
@@ -64,11 +74,28 @@ func (r *rig) options() shard.Options {
 }
 
 func (r *rig) open() {
-	st, _, err := store.Open(store.Options{Shard: r.options(), Offsets: offset.New(), Config: config.Defaults(), IndexMemory: 8 << 10})
+	st, _, err := store.Open(store.Options{
+		Shard: r.options(), Offsets: offset.New(), Config: config.Defaults(), IndexMemory: 8 << 10,
+		Raise: func(format int) error { r.format = max(r.format, format); return nil },
+		CheckFormat: func(format int) error {
+			if r.hasOlderNode && format >= entry.FormatAwaited {
+				return shard.ErrOlderMember
+			}
+			return nil
+		},
+	})
 	require.NoError(r.t, err)
-	r.Service = New(st, registry.New(st), clients.Open(st, nil), metrics.New(st))
+	sources := sourcesOf(st)
+	sources.Routes = func(topic string) holding.Routes { return r.routes[topic] }
+	sources.FirstNewLetters = func(string) []message.QueueOffset { return []message.QueueOffset{r.firstNewLetter} }
+	r.Service, r.missed = New(st, registry.New(st), holding.New(sources), metrics.New(st)), sources.Missed
 	r.producer = sending.New(st, r.registry, nil, nil, r.meters, nil, nil, dedup.New())
 	synctest.Wait()
+}
+
+func sourcesOf(st *store.Store) holding.Sources {
+	tables := records.New(st)
+	return holding.Sources{Store: st, Records: tables, Clients: clients.Open(st, nil), Missed: missed.New(st, tables)}
 }
 
 func (r *rig) close() { require.NoError(r.t, r.store.Shard.Close()) }
@@ -90,7 +117,11 @@ func (r *rig) put(name string, queues int32, attributes ...string) {
 }
 
 func (r *rig) send(topic string, id int32, key, body string) sending.Sent {
-	record := message.Record{Body: []byte(body), Properties: []byte("KEYS\x01" + key + "\x02")}
+	return r.sendWith(topic, id, "KEYS\x01"+key+"\x02", body)
+}
+
+func (r *rig) sendWith(topic string, id int32, properties, body string) sending.Sent {
+	record := message.Record{Body: []byte(body), Properties: []byte(properties)}
 	request := sending.Copy(&record, []byte(topic), id)
 	request.Properties = record.Properties
 	sent, err := r.producer.Send(r.t.Context(), admission.Copied(), request)
@@ -184,6 +215,7 @@ var (
 func (h *history) setPolicy(topic string) {
 	h.policies[topic] = historyPolicies[h.random.IntN(len(historyPolicies))]
 	h.put(topic, 2, strings.Fields(h.policies[topic]+" compaction.lag=0s")...)
+	h.trimmer()()
 	h.expire()
 }
 

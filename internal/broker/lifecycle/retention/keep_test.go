@@ -2,6 +2,7 @@ package retention
 
 import (
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/base/objectstore"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
-	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -60,8 +61,23 @@ func (r *rig) trimmer() func() {
 		for _, t := range topics {
 			require.NoError(r.t, r.trimTopic(r.t.Context(), t))
 		}
+		r.store.Shard.RLock()
+		start := r.store.Queues.Start()
+		r.store.Shard.RUnlock()
+		require.NoError(r.t, r.trimUnprotected(r.t.Context(), topics, start))
 		r.Trim()
 	}
+}
+
+// keepsAll reports whether all messages of a topic are awaited.
+func (r *rig) keepsAll(topic string) bool {
+	return !slices.ContainsFunc(r.holding.Look(r.measure(topic).topic).Queues, func(q holding.Queue) bool { return q.Awaited > q.Low })
+}
+
+func (r *rig) sharing() []*queue.Topic {
+	r.store.Shard.RLock()
+	defer r.store.Shard.RUnlock()
+	return r.sharingTopics()
 }
 
 func (r *rig) retained(topic string) bool { return r.measure(topic).topic.Retained() }
@@ -103,9 +119,9 @@ func TestAQueueWithoutAnOffsetHasNothingFinished(t *testing.T) {
 		r.put("T", 2, keepAttribute)
 		r.send("T", 0, "k", "x")
 		r.send("T", 1, "k", "x")
-		require.True(t, r.KeepsAll("T"))
+		require.True(t, r.keepsAll("T"))
 		r.commit("G", "T", 1)
-		require.False(t, r.KeepsAll("T"))
+		require.False(t, r.keepsAll("T"))
 		r.passLog()
 		require.Empty(t, r.read("T", 0))
 		require.Len(t, r.read("T", 1), 1)
@@ -118,7 +134,7 @@ func TestTheGroupOfATopicsNameCountsBeforeItHasOffsets(t *testing.T) {
 		r.do(&entry.PutGroup{Group: entry.DefaultGroup("T")})
 		r.sendSome("T", 2)
 		r.commit("Other", "T", 2)
-		require.True(t, r.KeepsAll("T"))
+		require.True(t, r.keepsAll("T"))
 		r.passLog()
 		require.Equal(t, []message.QueueOffset{0, 1}, r.offsets("T"))
 		r.commit("T", "T", 1)
@@ -232,7 +248,7 @@ func TestKeptMessagesGoWithAPurgeOrTheAttribute(t *testing.T) {
 		require.Empty(t, r.offsets("Purged"))
 
 		r.sendSome("Changed", 1)
-		r.put("Changed", 1)
+		r.put("Changed", 1, AttributeUnconsumed+"="+DeleteUnconsumed)
 		r.Trim()
 		require.False(t, r.retained("Changed"))
 		require.Equal(t, []message.QueueOffset{2}, r.offsets("Changed"))
@@ -247,6 +263,7 @@ func TestRetriesAndDeadLettersInheritKeeping(t *testing.T) {
 		r.commit("G", "Plain", 0)
 		r.commit("Own", "T", 0)
 		r.commit("H", "Plain", 0)
+		r.configure(func(c *config.Config) { c.DeleteUnconsumed = true }) // or all dead letters would stay
 		left := map[string]int{
 			message.RetryTopic("G"): 1, message.PopRetryTopicV2("G", "T"): 1, message.DLQTopic("G"): 1,
 			message.PopRetryTopicV2("G", "Plain"): 0, message.RetryTopic("H"): 0, message.DLQTopic("Own"): 0,
@@ -308,5 +325,5 @@ func newBenchRig(b *testing.B) *Service {
 	st, _, err := store.Open(store.Options{Shard: shard.Options{FS: vfs.NewMem(), Dir: "shard", Log: slog.New(slog.DiscardHandler), SegmentBytes: 16 << 20}, Offsets: offset.New(), Config: config.Defaults()})
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, st.Shard.Close()) })
-	return New(st, registry.New(st), clients.Open(st, nil), metrics.New(st))
+	return New(st, registry.New(st), holding.New(sourcesOf(st)), metrics.New(st))
 }

@@ -217,7 +217,7 @@ func (s *Service) inheritedLimits(own map[string]topicLimits) map[string]topicLi
 // retainsLocally reports whether the disks, and not the archive, keep what a topic has beyond the log. REQUIRES: the state lock, shared.
 func (s *Service) retainsLocally(topic string) bool {
 	queues := s.store.Queues.Topic([]byte(topic))
-	return queues != nil && (queues.Compactable() || s.keeps(topic) || s.store.Config().Archive == nil && (queues.Retained() || !s.hasObjects(topic)))
+	return queues != nil && (queues.Compactable() || s.holding.PolicyOf(topic).Keeps || s.store.Config().Archive == nil && (queues.Retained() || !s.hasObjects(topic)))
 }
 
 func (s *Service) hasObjects(topic string) bool {

@@ -19,20 +19,39 @@ func (s *Service) logs() (logs []*commitlog.Log, own int) {
 }
 
 // dropForDisk is the position before which this shard's log has to be deleted for this node's disk to meet disk-max-use; 0 if nothing has to.
-func (s *Service) dropForDisk(use diskUse) message.Position {
+// helps is false if other files fill the disk. With stalled, the larger logs have not given way, as when their messages are awaited.
+func (s *Service) dropForDisk(use diskUse, stalled bool) (before message.Position, helps bool) {
 	needed := use.above(s.store.Config().DiskMaxUse)
 	if needed <= 0 {
-		return 0
+		return 0, true
 	}
 	logs, own := s.logs()
 	segments := make([][]commitlog.SegmentInfo, len(logs))
+	var all int64
 	for i, l := range logs {
 		segments[i] = l.Segments()
+		_, spare := sizes(segments[i])
+		all += spare
 	}
-	if n := planDrops(needed, segments)[own]; n > 0 {
-		return segments[own][n].Start
+	if needed > all+s.copiesOnDisk() {
+		return 0, false
 	}
-	return 0
+	if stalled {
+		segments, own = segments[own:own+1], 0
+		_, all = sizes(segments[0])
+	}
+	if n := planDrops(min(needed, all), segments)[own]; n > 0 {
+		return segments[own][n].Start, true
+	}
+	return 0, true
+}
+
+// copiesOnDisk is what the messages of all shards on this disk take beyond their logs.
+func (s *Service) copiesOnDisk() int64 {
+	if all := s.store.Config().CopiedBytes; all != nil {
+		return all()
+	}
+	return s.CopiedBytes()
 }
 
 // planDrops says how many segments of each log to delete in order to free some bytes: always the oldest one of the log that is then largest,
@@ -55,6 +74,7 @@ func planDrops(needed int64, logs [][]commitlog.SegmentInfo) []int {
 // diskSample divides the use of the disk at one moment.
 type diskSample struct {
 	others int64            // bytes that are not in logs
+	short  bool             // the disk was above disk-max-use
 	starts message.Position // the sum of the logs' starts, which changes when a segment is deleted
 }
 
@@ -63,7 +83,7 @@ type diskHistory []diskSample
 
 // correct takes recently deleted segments out of the use of a disk. A file system may count them for some seconds, and more would be deleted.
 func (h *diskHistory) correct(use diskUse, logBytes int64, starts message.Position) diskUse {
-	now := diskSample{use.used - logBytes, starts}
+	now := diskSample{others: use.used - logBytes, starts: starts}
 	pending := int64(0)
 	for _, earlier := range *h {
 		if earlier.starts != now.starts {
@@ -75,6 +95,18 @@ func (h *diskHistory) correct(use diskUse, logBytes int64, starts message.Positi
 	}
 	use.used, use.free = use.used-pending, use.free+pending
 	return use
+}
+
+// markShort records that the disk was above disk-max-use at the last sample.
+func (h diskHistory) markShort() {
+	if len(h) > 0 {
+		h[len(h)-1].short = true
+	}
+}
+
+// stalled reports whether the disk has been short in all samples, and no log has become shorter.
+func (h diskHistory) stalled() bool {
+	return len(h) == diskSampleCount && !slices.ContainsFunc(h, func(one diskSample) bool { return !one.short || one.starts != h[0].starts })
 }
 
 // logTotals sums up the disk space and the start positions of the logs on this disk.

@@ -13,9 +13,9 @@ import (
 // report tells the leader what this follower's disk needs, and once more when it needs nothing any more.
 func (r *retention) report(use diskUse, dropBefore message.Position) {
 	sh := r.s.store.Shard
-	report := shard.DiskReport{Use: use.share(), DropBefore: dropBefore, Refusing: r.s.DiskFull() || sh.Full(), Applied: sh.Applied()}
+	report := shard.DiskReport{Use: use.share(), Size: use.used + use.free, DropBefore: dropBefore, Refusing: r.s.DiskFull() || sh.Full(), Applied: sh.Applied()}
 	report.RetainedFull = r.s.RetainedUse().Full()
-	needs := report.DropBefore > 0 || report.Refusing || report.RetainedFull
+	needs := use.above(r.s.store.Config().DiskMaxUse) > 0 || report.Refusing || report.RetainedFull
 	if needs || r.reported {
 		sh.DiskReports().Send(report)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -25,9 +26,10 @@ func (s *Service) dropLog(ctx context.Context, dropped, before message.Position,
 	defer s.retaining.Unlock()
 	var unstored []*entry.RetainTopic
 	if before > dropped {
+		s.proposed = max(s.proposed, before)
 		err := s.storeRetained(ctx, before)
 		if errors.Is(err, shard.ErrFull) { // only an entry that begins with DropLog may use the last bytes of the disk
-			unstored, err = s.retainedCommands(before)
+			unstored, err = s.retainedCommands(ctx, before)
 			unstored = slices.DeleteFunc(unstored, func(c *entry.RetainTopic) bool { return !c.Retained })
 		}
 		if err != nil {
@@ -40,8 +42,8 @@ func (s *Service) dropLog(ctx context.Context, dropped, before message.Position,
 	if before <= dropped {
 		return dropped, nil
 	}
-	if err := s.trimFinished(ctx, before); err != nil && ctx.Err() == nil {
-		s.store.Log.Warn("finished messages are copied with the unconsumed ones, and given up later", "error", err)
+	if err := s.trimUnprotected(ctx, s.limitedTopics(nil), before); err != nil && ctx.Err() == nil {
+		s.store.Log.Warn("messages that nobody awaits are copied with the awaited ones, and given up later", "error", err)
 	}
 	return before, s.store.Do(ctx, appendCommands([]entry.Command{&entry.DropLog{Before: before, Reason: why}}, unstored)...)
 }
@@ -62,7 +64,7 @@ func (s *Service) UpdateRetained(ctx context.Context) error {
 
 // storeRetained writes the changes. The log is about to be dropped before a position, unless that is 0. REQUIRES: retaining.
 func (s *Service) storeRetained(ctx context.Context, before message.Position) error {
-	commands, err := s.retainedCommands(before)
+	commands, err := s.retainedCommands(ctx, before)
 	if err != nil {
 		return err
 	}
@@ -79,12 +81,17 @@ func (s *Service) storeRetained(ctx context.Context, before message.Position) er
 
 // retainedCommands has the changes that are due. A topic that moves to the archive stays retained until that has its copied messages.
 // REQUIRES: retaining.
-func (s *Service) retainedCommands(before message.Position) (commands []*entry.RetainTopic, _ error) {
-	changes, keeping, start := s.retainedChanges(before)
-	for _, t := range keeping {
-		if s.hasUnfinishedBefore(t, before) {
-			if err := s.store.Allow(entry.KindRetainTopic); err != nil { // this topic has been promised more than the log
-				return nil, fmt.Errorf("keep the unconsumed messages of topic %s: %w", t.Name, err)
+func (s *Service) retainedCommands(ctx context.Context, before message.Position) (commands []*entry.RetainTopic, _ error) {
+	changes, protecting, start := s.retainedChanges(before)
+	for _, t := range protecting {
+		switch {
+		case t.Retained():
+			if !s.hasProtectedBefore(t, s.proposed) {
+				changes = append(changes, &entry.RetainTopic{Topic: t.Name, Start: start})
+			}
+		case s.hasProtectedBefore(t, before):
+			if err := s.allowRetaining(ctx, t.Name); err != nil { // this topic has been promised more than the log
+				return nil, fmt.Errorf("keep the awaited messages of topic %s: %w", t.Name, err)
 			}
 			changes = append(changes, &entry.RetainTopic{Topic: t.Name, Retained: true, Start: start})
 		}
@@ -107,9 +114,20 @@ func (s *Service) retainedCommands(before message.Position) (commands []*entry.R
 	return commands, nil
 }
 
+// allowRetaining raises the data format to one whose releases all keep the protected messages of a topic.
+func (s *Service) allowRetaining(ctx context.Context, topic string) error {
+	if s.policyOf(topic).Keeps {
+		return s.store.Allow(entry.KindRetainTopic)
+	}
+	if err := s.store.RequireFormat(ctx, entry.FormatAwaited); !errors.Is(err, shard.ErrFull) { // then only the followers learn of it later
+		return err
+	}
+	return nil
+}
+
 // retainedChanges has a command for each topic whose queues are not as its configuration asks, and the start of the log. If the log is
-// about to be dropped before a position, keeping has the topics that keep unconsumed messages and are not retained yet.
-func (s *Service) retainedChanges(before message.Position) (changes []*entry.RetainTopic, keeping []*queue.Topic, start message.Position) {
+// about to be dropped before a position, protecting has the topics for which that depends on their protected messages.
+func (s *Service) retainedChanges(before message.Position) (changes []*entry.RetainTopic, protecting []*queue.Topic, start message.Position) {
 	st := s.store
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
@@ -119,14 +137,18 @@ func (s *Service) retainedChanges(before message.Position) (changes []*entry.Ret
 		if queues == nil || t.Absent() {
 			continue
 		}
-		keeps := (queues.Retained() || before > st.Queues.Start()) && s.keeps(name)
-		retained := t.Compacted() || k.inherited || keeps && queues.Retained() || st.Config().Outlasts(k.time) && s.retainsLocally(name)
+		var policy holding.Policy
+		if queues.Retained() || before > st.Queues.Start() {
+			policy = s.holding.PolicyOf(name)
+		}
+		lasting := t.Compacted() || k.inherited || policy.Keeps && queues.Retained() || st.Config().Outlasts(k.time) && s.retainsLocally(name)
+		retained := lasting || policy.Protects() && queues.Retained()
 		compacted := t.Compacted() && !queues.Compactable() && !s.hasObjects(name)
 		if retained != queues.Retained() || compacted {
 			changes = append(changes, &entry.RetainTopic{Topic: name, Retained: retained, Start: st.Queues.Start(), Compacted: compacted})
-		} else if keeps && !retained {
-			keeping = append(keeping, queues)
+		} else if policy.Protects() && !lasting && before > st.Queues.Start() {
+			protecting = append(protecting, queues)
 		}
 	}
-	return changes, keeping, st.Queues.Start()
+	return changes, protecting, st.Queues.Start()
 }

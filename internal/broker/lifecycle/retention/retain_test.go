@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/testing/storetest"
 	"github.com/metaqio/metaq/message"
@@ -184,6 +185,7 @@ func TestDueRetriesAndDeadLettersLastAsLongAsTheirTopic(t *testing.T) {
 				require.NoError(t, r.trimTopic(t.Context(), topic))
 			}
 		}
+		r.configure(func(c *config.Config) { c.DeleteUnconsumed = true }) // or they would stay for as long as they are awaited
 		r.passLog()
 		trimAfter(167 * time.Hour)
 		require.Equal(t, []message.QueueOffset{1}, r.offsets(retries))

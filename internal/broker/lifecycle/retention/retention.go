@@ -14,6 +14,30 @@ import (
 // reasonDiskFull is the reason that is logged when messages are deleted early to free disk space.
 const reasonDiskFull = "disk fuller than disk-max-use"
 
+// dueDrop is the part of the log that is due for deletion.
+type dueDrop struct {
+	before message.Position
+	aged   message.Position // the part that is older than retention-time
+	why    string           // the reason for the rest
+	disk   diskDrop
+}
+
+// isEarly reports whether deleting the log before a position takes messages before their time.
+func (d *dueDrop) isEarly(before message.Position) bool { return before > d.aged }
+
+func (d *dueDrop) reason(before message.Position) string {
+	if d.isEarly(before) {
+		return d.why
+	}
+	return "older than retention-time"
+}
+
+// earlyDrop is the last deletion before retention-time.
+type earlyDrop struct {
+	at  time.Time
+	why string
+}
+
 // diskSampleCount is the number of disk samples during which deleted segments may still count as used space.
 const diskSampleCount = 10
 
@@ -27,6 +51,9 @@ type retention struct {
 
 	history  diskHistory
 	reported bool // the last report to the leader asked for something
+
+	planAt  time.Time // before which no plan is made, because the last one was costly and freed nothing
+	blocked bool      // protected messages keep segments that are due
 
 	laggards         laggingFollowers
 	pinnedByFollower bool // a lagging follower pins segments that are due
@@ -59,29 +86,65 @@ func (r *retention) runOnce(ctx context.Context) {
 	s.TrimIfStale()
 	logBytes, starts := s.logTotals()
 	use = r.history.correct(use, logBytes, starts)
-	own := s.dropForDisk(use)
-	forDisk := s.largestDrop(use, own)
-	before, why := s.expired(forDisk.before)
+	if use.above(s.store.Config().DiskMaxUse) > 0 {
+		r.history.markShort()
+	}
+	own, helps := s.dropForDisk(use, r.history.stalled())
 	if s.store.Replicated() {
 		r.follow()
 		if s.store.Term() == 0 {
 			clear(r.laggards)
 			s.pinnedByArchive.Store(false)
+			s.logStuck.Store(false)
 			r.report(use, own)
 			r.warnDiskFull(use)
 			return
 		}
-		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
 	}
-	switch before, err := s.dropLog(ctx, r.dropped, before, why, true); {
+	due := s.expired(s.largestDrop(use, own))
+	before := r.plan(due)
+	if s.store.Replicated() {
+		before = max(r.awaitFollowers(before, use), min(before, due.disk.before))
+	}
+	switch before, err := s.dropLog(ctx, r.dropped, before, due.reason(before), true); {
 	case err != nil:
 		s.store.Log.Warn("old segments cannot be given up", "error", err)
 	case before == r.dropped:
+		s.logStuck.Store(!helps || due.disk.before > r.dropped && (r.blocked || s.AwaitsArchive()))
 		r.warnDiskFull(use)
 	default:
-		s.logDrop(before, why, forDisk)
+		s.logStuck.Store(false)
+		s.logDrop(before, &due)
 		r.free(before)
+		s.countLost(ctx, "")
 	}
+}
+
+// plan is [Service.planDrop], in at most a twentieth of the time while it frees nothing.
+func (r *retention) plan(due dueDrop) message.Position {
+	began := time.Now()
+	if began.Before(r.planAt) {
+		return r.dropped
+	}
+	r.s.store.Shard.RLock()
+	start := max(r.dropped, r.s.store.Queues.Start())
+	r.s.store.Shard.RUnlock()
+	before, err := r.s.planDrop(start, due)
+	if err != nil {
+		r.s.store.Log.Warn("old segments stay: it is not known which of their messages are awaited", "error", err)
+	}
+	blocked := before == start && due.before > start
+	if blocked {
+		r.planAt = began.Add(20 * time.Since(began))
+		if !r.blocked && err == nil {
+			r.s.store.Log.Info("old segments stay for the messages that are awaited in them: see metaq topic holders")
+		}
+	}
+	r.blocked = blocked
+	if before == start { // the segments of an entry from before the start may still be there
+		return max(min(due.before, start), r.dropped)
+	}
+	return before
 }
 
 // awaitArchive lowers the position up to which retention deletes, to keep the messages that are not yet archived, however full the disk is.
@@ -139,9 +202,9 @@ func (r *retention) warnClockJump() {
 	}
 }
 
-// expired returns the position up to which retention deletes the log, and the reason. forDisk is the position up to which a full disk
-// requires deletion.
-func (s *Service) expired(forDisk message.Position) (before message.Position, why string) {
+// expired returns the part of the log that is due by its age, by its size, or for a full disk.
+func (s *Service) expired(forDisk diskDrop) dueDrop {
+	due := dueDrop{disk: forDisk}
 	c := s.store.Config()
 	segments := s.store.Shard.Log().Segments()
 	total, _ := sizes(segments)
@@ -150,18 +213,18 @@ func (s *Service) expired(forDisk message.Position) (before message.Position, wh
 	for i := range max(len(segments)-1, 0) { // the newest stays
 		switch {
 		case c.RetentionTime > 0 && ages[i] > c.RetentionTime.Milliseconds():
-			why = "older than retention-time"
+			due.aged = segments[i+1].Start
 		case c.RetentionBytes > 0 && total > c.RetentionBytes:
-			why = "more than retention-bytes"
-		case segments[i+1].Start <= forDisk:
-			why = reasonDiskFull
+			due.why = "more than retention-bytes"
+		case segments[i+1].Start <= forDisk.before:
+			due.why = reasonDiskFull
 		default:
-			return before, why
+			return due
 		}
 		total -= segments[i].DiskBytes
-		before = segments[i+1].Start
+		due.before = segments[i+1].Start
 	}
-	return before, why
+	return due
 }
 
 // sizes returns the bytes that segments take on the disk, and the most that retention can free.
@@ -188,7 +251,7 @@ func (r *retention) warnDiskFull(use diskUse) {
 		_, spare := sizes(l.Segments())
 		total, most = total+l.DiskBytes(), most+spare
 	}
-	if needed <= most {
+	if needed <= most+r.s.copiesOnDisk() {
 		return
 	}
 	r.full = time.Now()
@@ -201,9 +264,12 @@ func (r *retention) warnDiskFull(use diskUse) {
 		"disk_use", use.share(), "limit", limit, "too_much_bytes", needed, "log_bytes", total, "others_bytes", use.used-total)
 }
 
-// logDrop logs what retention has deleted. An early deletion is logged more severely, because the messages may be unconsumed.
-func (s *Service) logDrop(before message.Position, why string, forDisk diskDrop) {
-	level := slog.LevelInfo
+// logDrop logs what retention has deleted. A deletion for the disk is logged more severely, because no setting has asked for it.
+func (s *Service) logDrop(before message.Position, due *dueDrop) {
+	level, why, forDisk := slog.LevelInfo, due.reason(before), due.disk
+	if due.isEarly(before) {
+		s.lastEarly.Store(&earlyDrop{time.Now(), why})
+	}
 	if why == reasonDiskFull {
 		level = slog.LevelWarn
 	}
@@ -251,41 +317,4 @@ func (s *Service) TrimIfStale() {
 func (s *Service) TrimQueues() {
 	s.Trim()
 	s.store.Shard.CheckpointNow()
-}
-
-// DropExpired runs retention immediately on behalf of actor, and reports whether anything was deleted.
-func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
-	before, why, forDisk := s.due()
-	return s.dropNow(ctx, before, why, forDisk, actor, true)
-}
-
-// Due returns the position before which the log is due for deletion.
-func (s *Service) Due() message.Position {
-	before, _, _ := s.due()
-	return before
-}
-
-// DropUnarchived is DropExpired, up to a position, that does not wait for the archive.
-func (s *Service) DropUnarchived(ctx context.Context, limit message.Position, actor string) (dropped bool, err error) {
-	before, why, forDisk := s.due()
-	return s.dropNow(ctx, min(before, limit), why+", and not archived", forDisk, actor, false)
-}
-
-func (s *Service) due() (before message.Position, why string, forDisk diskDrop) {
-	use := s.WatchDisk()
-	forDisk = s.largestDrop(use, s.dropForDisk(use))
-	before, why = s.expired(forDisk.before)
-	return before, why, forDisk
-}
-
-func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string, await bool) (dropped bool, err error) {
-	start := message.Position(s.dropTarget.Load())
-	if before, err = s.dropLog(ctx, start, before, why+", by order of "+actor, await); err != nil || before == start {
-		return false, err
-	}
-	s.logDrop(before, why, forDisk)
-	s.dropTarget.Store(int64(before))
-	s.Trim()
-	s.store.Shard.CheckpointNow()
-	return true, nil
 }

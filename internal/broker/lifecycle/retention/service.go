@@ -7,10 +7,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
-	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -25,15 +27,12 @@ type Service struct {
 	Size func(topic string) int64
 	// ChosenPartitions, if set, gives the number of partitions that a client of Kafka's protocol has chosen for a topic, or 0.
 	ChosenPartitions func(t *entry.Topic) int32
-	// FirstPopped, if set, gives the first message of a queue that a group has popped and not finished, or an offset behind the queue. It is
-	// called under the state lock.
-	FirstPopped func(group, topic string, queue int32) message.QueueOffset
-	// FirstNewLetters, if set, gives by queue the first of a group's dead letters that is neither sent again nor dismissed.
-	FirstNewLetters func(group string) []message.QueueOffset
+	// PublishHolders gives the holders to tools that read the folder, or withdraws them for nil.
+	PublishHolders func([]sample.Holder)
 
 	store    *store.Store
 	registry *registry.Registry
-	clients  *clients.Table
+	holding  *holding.Service
 	meters   *metrics.Meters
 
 	diskFull        atomic.Bool  // this node's disk is above disk-stop-use
@@ -42,26 +41,31 @@ type Service struct {
 	trimming        sync.Mutex   // serializes recomputing the smallest offsets, so that the latest result wins
 	trimmedTo       atomic.Int64 // the start of the log plus the changes of retention, at the last successful Trim
 
-	retaining sync.Mutex  // serializes changes of the retained topics with deletions from the log
-	moving    atomic.Bool // a retained topic is on its way to the archive
+	logStuck       atomic.Bool                   // the disk needs space, and deleting the log frees none
+	fastestRefused atomic.Pointer[refusal.Error] // of the topic that fills the disk most
+	lastEarly      atomic.Pointer[earlyDrop]
+
+	retaining sync.Mutex       // serializes changes of the retained topics with deletions from the log
+	proposed  message.Position // guarded by retaining: no entry of this process drops the log further, not even one with an unknown outcome
+	moving    atomic.Bool      // a retained topic is on its way to the archive
 	use       atomic.Pointer[retainedUse]
 }
 
 // New creates the service.
-func New(st *store.Store, reg *registry.Registry, table *clients.Table, m *metrics.Meters) *Service {
-	s := &Service{store: st, registry: reg, clients: table, meters: m}
+func New(st *store.Store, reg *registry.Registry, holders *holding.Service, m *metrics.Meters) *Service {
+	s := &Service{store: st, registry: reg, holding: holders, meters: m, PublishHolders: func([]sample.Holder) {}}
 	s.use.Store(new(retainedUse))
 	return s
 }
 
 // Run applies retention to the log and watches the disk until ctx ends. It runs on every replica.
 func (s *Service) Run(ctx context.Context) error {
-	return runAll(ctx, s.runRetention, s.runDiskWatch, s.runRetainedWatch, s.runCompression)
+	return runAll(ctx, s.runRetention, s.runDiskWatch, s.runRetainedWatch, s.runShortageWatch, s.runCompression)
 }
 
 // Lead applies per-topic retention and compaction until ctx ends. It runs only on the leader.
 func (s *Service) Lead(ctx context.Context) error {
-	return runAll(ctx, s.runTopicRetention, s.runCompaction)
+	return runAll(ctx, s.holding.Lead, s.runTopicRetention, s.runCompaction)
 }
 
 func runAll(ctx context.Context, duties ...func(context.Context) error) error {

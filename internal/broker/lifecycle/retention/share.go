@@ -20,6 +20,7 @@ import (
 type retainedUse struct {
 	topics map[string]sample.RetainedSpace
 	bytes  int64
+	copies int64 // what all retained topics take beyond the log, whether or not they have a share
 	// holders has the bytes of each topic that keeps unconsumed messages and has some.
 	holders map[*queue.Topic]int64
 	largest sample.RetainedTopic
@@ -38,6 +39,9 @@ func (s *Service) RetainedSpace(topic string) (space sample.RetainedSpace, ok bo
 // RetainedBytes returns the bytes of this replica that count towards retained-max-use.
 func (s *Service) RetainedBytes() int64 { return s.use.Load().bytes }
 
+// CopiedBytes returns what the messages of this replica take beyond the log.
+func (s *Service) CopiedBytes() int64 { return s.use.Load().copies }
+
 // RetainedUse says how much of their share of the disk the retained topics of all shards have.
 func (s *Service) RetainedUse() sample.Retained {
 	c := s.store.Config()
@@ -55,12 +59,12 @@ func (s *Service) RetainedUse() sample.Retained {
 // runRetainedWatch measures the retained topics until ctx ends, in at most a fiftieth of the time.
 func (s *Service) runRetainedWatch(ctx context.Context) error {
 	var topics []*queue.Topic
-	changes := int64(-1)
+	var known topicsVersion
 	for pause := time.Duration(0); period.Sleep(ctx, pause+period.Until(s.store.Config().RetentionPeriod)); {
 		began := time.Now()
 		s.store.Shard.RLock()
-		if now := s.store.Topics.Changes() + s.store.Queues.RetentionChanges(); now != changes {
-			topics, changes = s.sharingTopics(), now
+		if now := (topicsVersion{s.store.Topics.Changes() + s.store.Queues.RetentionChanges(), s.store.Config()}); now != known {
+			topics, known = s.sharingTopics(), now
 		}
 		s.store.Shard.RUnlock()
 		s.use.Store(s.measureShare(topics))
@@ -73,13 +77,19 @@ func (s *Service) runRetainedWatch(ctx context.Context) error {
 // measureShare measures the topics that count towards retained-max-use.
 func (s *Service) measureShare(topics []*queue.Topic) *retainedUse {
 	use := &retainedUse{topics: map[string]sample.RetainedSpace{}, holders: map[*queue.Topic]int64{}}
+	s.store.Shard.RLock()
+	retained := slices.Collect(s.store.Queues.RetainedTopics)
+	s.store.Shard.RUnlock()
+	for _, t := range retained {
+		use.copies += sample.RetainedCopies * t.RetainedBytes()
+	}
 	for _, t := range topics {
 		s.store.Shard.RLock()
 		if !t.Retained() && !slices.ContainsFunc(t.Queues, func(q *queue.Queue) bool { return q.Indexed() < q.End() }) {
 			s.store.Shard.RUnlock()
 			continue
 		}
-		config, keeps := s.store.Topics.Get([]byte(t.Name)), s.keeps(t.Name)
+		config, keeps := s.store.Topics.Get([]byte(t.Name)), s.holding.PolicyOf(t.Name).Keeps
 		outlasts := config != nil && s.store.Config().Outlasts(entry.RetentionTime(config.Attributes))
 		s.store.Shard.RUnlock()
 		var space sample.RetainedSpace
@@ -108,22 +118,22 @@ func (s *Service) measureShare(topics []*queue.Topic) *retainedUse {
 // measureUnfinished estimates the disk space of a topic that keeps unconsumed messages. Only the messages from the first unfinished one of each
 // queue on count towards the share. They are assumed to have the topic's average size.
 func (s *Service) measureUnfinished(t *queue.Topic) (space sample.RetainedSpace, counted int64) {
-	list := s.progressOf(t)
-	if s.Size == nil || !slices.ContainsFunc(list, func(p progress) bool { return p.unfinished < p.end }) {
+	held := s.holding.Look(t)
+	if s.Size == nil || !held.IsAwaited() {
 		return space, 0
 	}
 	if t.Retained() {
 		space.Stored = sample.RetainedCopies * t.RetainedBytes()
 	}
 	var all, logged, copied, uncopied message.QueueOffset
-	for _, p := range list {
-		first := p.low // in the log
-		if w, ok := s.store.Window(t.Name, p.id); ok && space.Stored > 0 {
+	for _, p := range held.Queues {
+		first := p.Low // in the log
+		if w, ok := s.store.Window(t.Name, p.Index.ID()); ok && space.Stored > 0 {
 			first, _ = w.Since(s.store.Shard.Log().Start()) // an error gives a lower offset, and so more bytes
-			first = min(first, p.end)
+			first = min(first, p.End)
 		}
-		all, logged = all+p.end-p.low, logged+p.end-first
-		copied, uncopied = copied+max(first-p.unfinished, 0), uncopied+p.end-max(first, p.unfinished)
+		all, logged = all+p.End-p.Low, logged+p.End-first
+		copied, uncopied = copied+max(first-p.Awaited, 0), uncopied+p.End-max(first, p.Awaited)
 	}
 	average := float64(s.Size(t.Name)) / float64(all)
 	bytesOf := func(messages message.QueueOffset) int64 { return int64(average * float64(messages)) }
@@ -131,11 +141,11 @@ func (s *Service) measureUnfinished(t *queue.Topic) (space sample.RetainedSpace,
 	return space, space.Reserved + min(space.Stored, sample.RetainedCopies*bytesOf(copied)) // the store frees finished messages only later
 }
 
-// sharingTopics lists the topics that count towards retained-max-use. Topics that were created compacted have never had a limit, and are
-// omitted. REQUIRES: the state lock, shared.
+// sharingTopics lists the topics that count towards retained-max-use. REQUIRES: the state lock, shared.
 func (s *Service) sharingTopics() (list []*queue.Topic) {
 	for name := range s.store.Topics.Names() {
-		if t := s.store.Queues.Topic([]byte(name)); t != nil && (t.Retained() && !t.CreatedCompacted() || s.store.Topics.Get([]byte(name)).KeepsUnconsumed()) {
+		t, config := s.store.Queues.Topic([]byte(name)), s.store.Topics.Get([]byte(name))
+		if t != nil && (config.KeepsUnconsumed() || s.store.HasShare(&config.Topic, t) || t.Retained() && s.holding.PolicyOf(name).Keeps) {
 			list = append(list, t)
 		}
 	}

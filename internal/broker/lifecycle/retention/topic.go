@@ -1,12 +1,14 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -16,12 +18,12 @@ import (
 // A topic's own retention moves the smallest offsets of its queues up, by an entry. The bytes go with the segments of the log,
 // which all topics share, or with the next checkpoint if they are retained.
 
-// limitedTopic is a topic with a retention of its own, or one that is retained for its unconsumed messages.
+// limitedTopic is a topic with a retention of its own, or one that is retained for its protected messages.
 type limitedTopic struct {
 	name string
 	topicLimits
-	keeps    bool  // see Service.keeps
-	finished int64 // with keeps: the sum of the log's start and the first unfinished offsets, at the last trim
+	policy   holding.Policy
+	finished int64 // if the topic keeps: the sum of the first awaited offsets at the last trim
 	next     int64 // ms, when its age is looked at again
 	sizes    sizeCuts
 	trimmed  []message.Position // each queue is trimmed by size up to this position
@@ -42,7 +44,7 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 	var known topicsVersion
 	expiry := expiry{s: s}
 	failed := func(err error) bool { return err != nil && ctx.Err() == nil }
-	for {
+	for round := 0; ; round++ {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -53,7 +55,7 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 			continue
 		}
 		s.store.Shard.RLock()
-		now := topicsVersion{s.store.Topics.Changes() + s.trimVersion(), s.store.Config()}
+		now, start := topicsVersion{s.store.Topics.Changes() + s.trimVersion(), s.store.Config()}, s.store.Queues.Start()
 		s.store.Shard.RUnlock()
 		if now != known || s.moving.Load() {
 			err := s.UpdateRetained(ctx)
@@ -70,7 +72,11 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 				s.store.Log.Warn("old messages of a topic cannot be given up yet", "topic", t.name, "error", err)
 			}
 		}
-		if err := expiry.runOnce(ctx); failed(err) {
+		followers := topics
+		if round%retentionSlackDivisor != 0 { // the search by age reads records
+			followers = slices.DeleteFunc(slices.Clone(topics), func(t *limitedTopic) bool { return t.policy.Promise > 0 })
+		}
+		if err := cmp.Or(s.trimUnprotected(ctx, followers, start), expiry.runOnce(ctx)); failed(err) {
 			s.store.Log.Warn("messages older than retention-time cannot be given up yet", "error", err)
 		}
 	}
@@ -86,14 +92,14 @@ func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
 	defer s.store.Shard.RUnlock()
 	limits := s.limitsOfTopics()
 	for t := range s.store.Queues.RetainedTopics {
-		if _, limited := limits[t.Name]; !limited && s.keeps(t.Name) {
+		if _, limited := limits[t.Name]; !limited && s.holding.PolicyOf(t.Name).Protects() {
 			limits[t.Name] = topicLimits{}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
-		t, keeps := known[name], s.keeps(name)
-		if t == nil || t.topicLimits != limits[name] || t.keeps != keeps {
-			t = &limitedTopic{name: name, topicLimits: limits[name], keeps: keeps}
+		t, policy := known[name], s.holding.PolicyOf(name)
+		if t == nil || t.topicLimits != limits[name] || t.policy != policy {
+			t = &limitedTopic{name: name, topicLimits: limits[name], policy: policy}
 		}
 		list = append(list, t)
 	}
@@ -103,7 +109,7 @@ func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
 // trimTopic deletes the messages that exceed a topic's own retention.
 func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	size := s.measure(t.name)
-	if size.topic == nil {
+	if size.topic == nil || t.topicLimits == (topicLimits{}) {
 		return nil
 	}
 	before, err := s.excessBefore(t, size)
@@ -115,25 +121,24 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
 	retries := t.inherited && message.IsRetryTopic(t.name)
 	aged := (t.time > 0 && t.time != entry.Forever || retries) && now >= t.next
-	if !aged && !t.keeps && !grown {
+	keeps := t.policy.Keeps
+	if !aged && !keeps && !grown {
 		return nil
 	}
-	var groups []progress
-	if t.keeps || retries {
-		groups = s.progressOf(size.topic)
+	groups, finished := new(holding.Topic), int64(0)
+	if keeps || retries {
+		groups = s.holding.LookAs(size.topic, holding.Policy{Spares: true, Keeps: true})
 	}
-	finished := int64(size.dropped)
-	for _, p := range groups {
-		finished += int64(p.unfinished)
+	for _, q := range groups.Queues {
+		finished += int64(q.Awaited)
 	}
 	if !aged && !grown && finished == t.finished {
 		return nil
 	}
-	followsLog := aged && retries || t.keeps && size.topic.Retained() && !s.store.Config().Outlasts(t.time) // with its finished messages
-	found := trim{topic: size.topic}
+	found := trim{topic: size.topic, own: !t.inherited || grown}
 	for id := range int32(len(size.queues)) {
 		w, ok := s.store.Window(t.name, id)
-		if !ok || w.Low >= w.High || t.keeps && unfinishedIn(groups, id) <= w.Low {
+		if !ok || w.Low >= w.High || keeps && groups.AwaitedFrom(id) <= w.Low {
 			continue
 		}
 		to := w.Logged()
@@ -145,10 +150,10 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 			young, err = w.Young(&ages, t.time)
 			to = max(to, young)
 		}
-		if err == nil && followsLog {
+		if err == nil && aged && retries { // consumed retries follow the log
 			var logged message.QueueOffset
 			logged, err = w.Since(size.dropped)
-			to = max(to, min(logged, unfinishedIn(groups, id)))
+			to = max(to, min(logged, groups.AwaitedFrom(id)))
 		}
 		if err != nil {
 			return err
@@ -170,9 +175,10 @@ func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 type trim struct {
 	topic *queue.Topic
 	items []entry.QueueAt
+	own   bool // by the topic's own retention
 }
 
-// storeTrims stores them in one entry. It spares the unfinished messages of topics that keep them. It leaves out deleted topics, since a new
+// storeTrims stores them in one entry. It spares awaited messages as their policies ask. It leaves out deleted topics, since a new
 // one of the name has other messages at these offsets.
 func (s *Service) storeTrims(ctx context.Context, reason string, trims ...trim) error {
 	if trims = slices.DeleteFunc(trims, func(t trim) bool { return len(t.items) == 0 }); len(trims) == 0 {
@@ -181,7 +187,7 @@ func (s *Service) storeTrims(ctx context.Context, reason string, trims ...trim) 
 	s.registry.Changing.Lock()
 	defer s.registry.Changing.Unlock()
 	for i := range trims {
-		trims[i] = s.spareUnfinished(trims[i])
+		trims[i] = s.spareAwaited(trims[i])
 	}
 	var commands []*entry.TrimQueues
 	s.store.Shard.RLock()

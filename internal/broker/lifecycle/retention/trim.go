@@ -76,5 +76,6 @@ func (s *Service) TrimTo(ctx context.Context, trims ...*entry.TrimQueues) error 
 		return err
 	}
 	s.warnLost(lost, topic)
+	s.countLost(ctx, topic)
 	return nil
 }

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -20,19 +21,18 @@ const overtakenLines = 10
 func (s *Service) lost(topic string) map[store.Pair]int64 {
 	out := map[store.Pair]int64{}
 	for _, p := range s.store.Pairs(topic) {
-		if _, n, _ := s.store.Lag(p.Group, p.Topic); n > 0 && !s.broadcasts(p.Group) {
+		if _, n, _ := s.store.Lag(p.Group, p.Topic); n > 0 && !s.holding.Broadcasts(p.Group) {
 			out[p] = n
 		}
 	}
 	return out
 }
 
-// broadcasts reports whether a group's members go by their own offsets, and not by the group's.
-func (s *Service) broadcasts(group string) bool {
-	s.store.Shard.RLock()
-	defer s.store.Shard.RUnlock()
-	_, only := s.clients.BroadcastOnly(group)
-	return only
+// countLost stores the losses of groups before they pass their gaps. If that fails, the leader's next sweep does it.
+func (s *Service) countLost(ctx context.Context, topic string) {
+	if s.store.Shard.Leads() {
+		_ = s.holding.CountLost(ctx, topic)
+	}
 }
 
 // warnLost tells the operator of groups that have lost more than before. REQUIRES: trimming.

@@ -48,6 +48,7 @@ type Sources struct {
 	Scheduled func(*sample.Replica) // fills in timers, transactions and resizes
 	Archive   func() sample.Archive
 	Retained  func() sample.Retained
+	Holding   func() sample.Holding
 }
 
 // Sampler takes the periodic readings of a shard. It is safe for concurrent use.
@@ -116,7 +117,7 @@ func (s *Sampler) Health() sample.Replica {
 	} else if why := st.Refusing.Load(); why != nil {
 		r.DiskFull = why.Text
 	}
-	r.Archive, r.Retained = s.src.Archive(), s.src.Retained()
+	r.Archive, r.Retained, r.Holding = s.src.Archive(), s.src.Retained(), s.src.Holding()
 	s.src.Scheduled(&r)
 	s.readRateLimits(&r)
 

@@ -48,6 +48,7 @@ type Replica struct {
 
 	Archive  Archive
 	Retained Retained // of the node
+	Holding  Holding  // only of a leader
 
 	Timers, Transactions         int64
 	TimerOverdue, TransactionAge time.Duration
@@ -119,7 +120,7 @@ type Subscription struct {
 	Lag      int64 // messages that are not acknowledged
 	InFlight int64 // the part of Lag that was delivered
 	Popped   int64 // the popped, unacknowledged messages before the group's offsets
-	Lost     int64 // deleted before the group consumed them
+	Lost     int64 // deleted or lost before the group consumed them, ever
 	Done     int64 // acknowledged or passed over, ever
 
 	LagAge, ReadyAge time.Duration // of the oldest message that is not acknowledged, and not delivered

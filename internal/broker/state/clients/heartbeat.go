@@ -104,7 +104,7 @@ func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err erro
 		return changed, nil, err
 	}
 	for _, n := range h.Consumers {
-		if g := t.store.GroupOf([]byte(n.Group)); g == nil || g.Expires() && !c.Traits().Coordinated || t.needsRetryTopic(n) {
+		if g := t.store.GroupOf([]byte(n.Group)); g == nil || g.Expires() && !c.Traits().Coordinated || g.CommandsOnly() || t.needsRetryTopic(n) {
 			needs = append(needs, n.Group)
 		}
 	}

@@ -35,12 +35,12 @@ func RetryTopic(g *entry.Group) (t entry.Topic, has bool) {
 const groupsAtOnce = 500
 
 // EnsureGroups creates the missing groups that may be created, and their retry topics. The error says why a group may not be created, or
-// why nothing could be written. Groups that exist no longer expire, because another protocol than Kafka's uses them.
+// why nothing could be written. Groups that exist become established: see [entry.Group.EstablishedBy].
 func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
 	return reg.EnsureGroupsWith(ctx, names, nil)
 }
 
-// EnsureGroupsWith is EnsureGroups that gives new groups attributes. With [entry.AttributeExpires] among them, it ends no expiry.
+// EnsureGroupsWith is EnsureGroups that gives new groups attributes. Groups that exist do not lose these.
 func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attributes map[string]string) error {
 	return reg.ensureGroups(ctx, names, attributes, !reg.avoided())
 }
@@ -49,9 +49,9 @@ func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attri
 func (reg *Registry) ensureGroups(ctx context.Context, names []string, attributes map[string]string, here bool) error {
 	var refused error
 	for some := range slices.Chunk(names, groupsAtOnce) {
-		complete, expiring := reg.haveGroups(some, here)
-		if expiring && attributes[entry.AttributeExpires] == "" {
-			if err := reg.endExpiry(ctx, some); err != nil {
+		complete, provisional := reg.haveGroups(some, attributes, here)
+		if provisional {
+			if err := reg.establish(ctx, some, attributes); err != nil {
 				return err
 			}
 		}
@@ -79,8 +79,8 @@ func moreSevere(a, b error) error {
 func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes map[string]string, here bool) (refused, err error) {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
-	if attributes[entry.AttributeExpires] != "" && reg.store.CheckFormat(entry.FormatStatedCommits) != nil { // an older node ends no expiry
-		attributes = entry.WithoutExpiry(attributes)
+	if !reg.allEstablish(attributes) {
+		attributes = entry.Established(attributes)
 	}
 	var commands []entry.Command
 	made := 0
@@ -111,8 +111,8 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes 
 	return refused, reg.create(ctx, commands...)
 }
 
-// haveGroups reports whether groups are there, with their retry topics, and whether any of them expires.
-func (reg *Registry) haveGroups(names []string, here bool) (complete, expiring bool) {
+// haveGroups reports whether groups are there, with their retry topics, and whether the use establishes any of them.
+func (reg *Registry) haveGroups(names []string, use map[string]string, here bool) (complete, provisional bool) {
 	find := reg.store.TopicOf
 	if !here {
 		find = reg.store.Topics.Get
@@ -123,25 +123,31 @@ func (reg *Registry) haveGroups(names []string, here bool) (complete, expiring b
 	for _, name := range names {
 		g := reg.store.GroupOf([]byte(name))
 		complete = complete && g != nil && (message.IsLight(name) || find([]byte(message.RetryTopic(name))) != nil)
-		expiring = expiring || g != nil && reg.store.MustEndExpiry(g)
+		provisional = provisional || g != nil && reg.store.MustEstablish(g, use)
 	}
-	return complete, expiring
+	return complete, provisional
 }
 
-// endExpiry removes [entry.AttributeExpires] from groups.
-func (reg *Registry) endExpiry(ctx context.Context, names []string) error {
-	// During a downgrade, an older leader of the control shard would ignore the request. No group expires beside such a node.
-	if reg.Sharing.Request != nil && reg.store.CheckFormat(entry.FormatStatedCommits) != nil {
-		reg.store.KeepExpiry(10 * time.Second)
-		return nil
-	}
+// allEstablish reports whether the releases of all nodes know how to establish a group with some attributes.
+func (reg *Registry) allEstablish(attributes map[string]string) bool {
+	return (attributes[entry.AttributeExpires] == "" || reg.store.CheckFormat(entry.FormatStatedCommits) == nil) &&
+		(attributes[entry.AttributeCommandsOnly] == "" || reg.store.CheckFormat(entry.FormatAwaited) == nil)
+}
+
+// establish removes the attributes that a use ends from groups.
+func (reg *Registry) establish(ctx context.Context, names []string, use map[string]string) error {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
 	var commands []entry.Command
 	missing := Missing{Shard: reg.store.Config().Name}
 	for _, name := range names {
-		if g, ok := reg.store.Group(name); ok && g.Expires() {
-			g.Attributes = entry.WithoutExpiry(g.Attributes)
+		if g, ok := reg.store.Group(name); ok && g.EstablishedBy(use) {
+			// During a downgrade, an older leader of the control shard would ignore the request. No group expires beside such a node.
+			if reg.Sharing.Request != nil && !reg.allEstablish(g.Attributes) {
+				reg.store.PutOffEstablishing(10 * time.Second)
+				return nil
+			}
+			g.Attributes = entry.Established(g.Attributes)
 			commands, missing.Groups = append(commands, &entry.PutGroup{Group: g}), append(missing.Groups, name)
 		}
 	}

@@ -56,14 +56,16 @@ func (s *Store) GroupOf(name []byte) *group.Group {
 	return &group.Group{Group: g}
 }
 
-// MustEndExpiry reports whether a request of another protocol than Kafka's has to treat a group as new, so that the registry ends its
-// expiry. REQUIRES: the state lock, shared.
-func (s *Store) MustEndExpiry(g *group.Group) bool {
-	return g.Expires() && !s.Shard.ReadOnly() && s.Now() >= s.expiryKeptUntil.Load()
+// MustEstablish reports whether a request has to treat a group as new, so that the registry removes attributes: see
+// [entry.Group.EstablishedBy]. REQUIRES: the state lock, shared.
+func (s *Store) MustEstablish(g *group.Group, use map[string]string) bool {
+	return g.EstablishedBy(use) && !s.Shard.ReadOnly() && s.Now() >= s.establishFrom.Load()
 }
 
-// KeepExpiry makes [Store.MustEndExpiry] false for a while.
-func (s *Store) KeepExpiry(d time.Duration) { s.expiryKeptUntil.Store(s.Now() + d.Milliseconds()) }
+// PutOffEstablishing makes [Store.MustEstablish] false for a while.
+func (s *Store) PutOffEstablishing(d time.Duration) {
+	s.establishFrom.Store(s.Now() + d.Milliseconds())
+}
 
 // Topic finds the configuration of a topic that this shard has.
 func (s *Store) Topic(name string) (entry.Topic, bool) {

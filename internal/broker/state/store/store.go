@@ -78,6 +78,8 @@ type Store struct {
 	RefusingRetained atomic.Pointer[refusal.Error]
 	// RefusingUnconsumed replaces RefusingRetained, while that is set, for the topics that keep unconsumed messages. It is stored first.
 	RefusingUnconsumed atomic.Pointer[map[*queue.Topic]*refusal.Error]
+	// RefusingGrowth has the topics that fill a short disk; nil while there is none.
+	RefusingGrowth atomic.Pointer[map[*queue.Topic]*refusal.Error]
 
 	opts                 Options
 	conf                 atomic.Pointer[config.Config]
@@ -87,7 +89,7 @@ type Store struct {
 	commitsMayHaveFailed atomic.Bool // commits that were announced may have failed
 	resets               resets
 	serving              atomic.Uint64 // see Serve
-	expiryKeptUntil      atomic.Int64  // see KeepExpiry
+	establishFrom        atomic.Int64  // see PutOffEstablishing
 }
 
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
@@ -137,6 +139,12 @@ func (s *Store) Configure(c config.Config) { s.conf.Store(&c) }
 
 // Config is the configuration in force. It must not be changed.
 func (s *Store) Config() *config.Config { return s.conf.Load() }
+
+// HasShare reports whether a topic is retained by its own settings, and so counts towards retained-max-use. Topics that were created
+// compacted have never had a limit.
+func (s *Store) HasShare(t *entry.Topic, queues *queue.Topic) bool {
+	return queues.Retained() && !queues.CreatedCompacted() && (t.Compacted() || s.Config().Outlasts(entry.RetentionTime(t.Attributes)))
+}
 
 // Now is the time in ms since 1970.
 func (s *Store) Now() int64 { return s.Clock.Now() }

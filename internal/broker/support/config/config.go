@@ -61,19 +61,22 @@ type Config struct {
 	ClientExpiry     time.Duration // of a client without heartbeat
 	ServerReset      bool          // offsets are reset here, and pulls follow; else the members are told to do it
 
-	RetentionTime   time.Duration
-	FollowerWait    time.Duration                             // by which retention is put off for a replica that is behind
-	RetentionBytes  int64                                     // 0 = none
-	CompactionLag   time.Duration                             // age at which messages with a newer one of their key go, where a topic says so
-	DiskMaxUse      float64                                   // share of the disk above which the oldest segments go
-	DiskStopUse     float64                                   // share of the disk above which sends are refused
-	RetainedMaxUse  float64                                   // share of the disk for the topics that outlive the log
-	ExpireOnTime    bool                                      // queues are trimmed by RetentionTime also while their segment stays
-	RetentionPeriod time.Duration                             // between two looks at the disk and the age of the log
-	StoreHost       func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
+	RetentionTime    time.Duration
+	DeleteUnconsumed bool                                      // the server's retention deletes awaited messages too
+	GroupAbsence     time.Duration                             // after which a group without members or commits holds no messages
+	FollowerWait     time.Duration                             // by which retention is put off for a replica that is behind
+	RetentionBytes   int64                                     // 0 = none
+	CompactionLag    time.Duration                             // age at which messages with a newer one of their key go, where a topic says so
+	DiskMaxUse       float64                                   // share of the disk above which the oldest segments go
+	DiskStopUse      float64                                   // share of the disk above which sends are refused
+	RetainedMaxUse   float64                                   // share of the disk for the topics that outlive the log
+	ExpireOnTime     bool                                      // queues are trimmed by RetentionTime also while their segment stays
+	RetentionPeriod  time.Duration                             // between two looks at the disk and the age of the log
+	StoreHost        func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
 
 	Logs          func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
 	RetainedBytes func() int64            // of all shards on the disk; nil: there is only this one
+	CopiedBytes   func() int64            // likewise: what messages take beyond the logs
 	Shards        func() []string         // of the cluster; nil: there is only this one. It must not take a state lock.
 	Others        OtherShards             // nil: there are no other shards
 
@@ -115,8 +118,8 @@ func Defaults() Config {
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetainedMaxUse: 0.5, RetentionPeriod: time.Second,
-		ArchiveGrace: 7 * 24 * time.Hour,
-		StoreHost:    func(local netip.AddrPort) netip.AddrPort { return local },
+		ArchiveGrace: 7 * 24 * time.Hour, GroupAbsence: 7 * 24 * time.Hour,
+		StoreHost: func(local netip.AddrPort) netip.AddrPort { return local },
 	}
 }
 

@@ -135,6 +135,9 @@ func AtLimit(setting, format string, args ...any) error {
 	return &Error{Reason: Internal, Setting: setting, Text: fmt.Sprintf(format, args...)}
 }
 
+// DiskMaxUse is the Setting of the refusal of a topic that fills a short disk.
+const DiskMaxUse = "disk-max-use"
+
 // Follower is in the text of a follower's refusal.
 const Follower = "this node does not lead the shard"
 

@@ -59,6 +59,7 @@ const (
 	TransactionalIDAuthorizationFailed Code = 53
 	SecurityDisabled                   Code = 54
 	OperationNotAttempted              Code = 55
+	KafkaStorageError                  Code = 56
 	LogDirNotFound                     Code = 57
 	SASLAuthenticationFailed           Code = 58
 	ReassignmentInProgress             Code = 60

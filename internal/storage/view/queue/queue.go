@@ -19,6 +19,8 @@ var ErrCold = errors.New("index entries are not in memory")
 type Topic struct {
 	Name   string
 	Queues []*Queue
+	// Parked grows by the bytes of each delayed message for the topic, and shrinks by those of each delivered one. Only its changes have a meaning.
+	Parked atomic.Int64
 
 	id   uint64
 	gone bool

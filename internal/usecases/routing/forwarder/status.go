@@ -158,14 +158,14 @@ func (s *Service) isResumed(problem error) bool {
 
 // retentionUse is how near a message is to its deletion, from 0 to 1: by its age, by the size of the log behind it, or by that of its topic or queue.
 func retentionUse(b *broker.Broker, t *entry.Topic, at message.Position, age time.Duration, queueBytes int64, queues int) (use float64) {
-	c, own := b.Config(), entry.RetentionTime(t.Attributes)
-	if t.Compacted() && own == 0 || b.KeepsAll(t.Name) {
+	c, own, policy := b.Config(), entry.RetentionTime(t.Attributes), b.RetentionPolicy(t.Name)
+	if t.Compacted() && own == 0 || policy.Keeps {
 		return 0
 	}
-	if keep := cmp.Or(own, c.RetentionTime); keep > 0 {
+	if keep := cmp.Or(own, c.RetentionTime); keep > 0 && !policy.Spares {
 		use = float64(age) / float64(keep)
 	}
-	if c.RetentionBytes > 0 && !c.Outlasts(own) {
+	if c.RetentionBytes > 0 && !c.Outlasts(own) && !policy.Protects() {
 		use = max(use, float64(b.Shard().Applied()-at)/float64(c.RetentionBytes))
 	}
 	if limit, _ := strconv.ParseInt(t.Attributes[entry.AttributeRetentionBytes], 10, 64); limit > 0 {
