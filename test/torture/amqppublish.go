@@ -164,8 +164,7 @@ func publishConfirmed(a *actor) {
 		return
 	}
 	delay, note := time.Duration(0), "with a confirm"
-	shortensLogs := func(f *feature) bool { return f.operate != nil && f.traits&Expires != 0 }
-	if a.topic.fanOut != nil && !slices.ContainsFunc(a.enabled, shortensLogs) && a.oneIn(3) { // retention does not wait for the forwarding of a due message
+	if a.topic.fanOut != nil && a.oneIn(3) {
 		delay, note = time.Millisecond+a.upTo(maxExchangeDelay), "to the delayed exchange"
 	}
 	burst := a.newPublications(func() bool { return delay > 0 || a.oneIn(2) }, func(m *message) { m.typed, m.delay = true, delay })

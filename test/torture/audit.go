@@ -132,7 +132,7 @@ func (t *topic) isNamedIn(item map[string]any) bool {
 	return item["topic"] == t.name || slices.Contains(topics, any(t.name))
 }
 
-// audit reads the dead letters of the groups, and then the whole topic. In this order, retention cannot delete the letter of a message that is found.
+// audit reads the dead letters of the groups, and then the whole topic.
 func (a *actor) audit() error {
 	for _, g := range a.topic.groups {
 		if err := a.readDeadLetters(g); err != nil {
@@ -146,13 +146,13 @@ func (a *actor) audit() error {
 	if err != nil {
 		return err
 	}
-	bounds, err := a.readCopyBounds()
+	liteStarts, err := a.readLiteStarts()
 	if err != nil {
 		return err
 	}
 	a.recordReads(copies)
 	a.locked(func() {
-		a.topic.starts, a.topic.copyBounds = starts, bounds
+		a.topic.starts, a.topic.liteStarts = starts, liteStarts
 		for _, m := range a.topic.messages {
 			m.copies = copies[m.number]
 		}

@@ -60,7 +60,6 @@ func check(h *history, t *topic) *checker {
 	}
 	for _, g := range t.groups {
 		c.groups[g].checkHandlingOrder()
-		c.excuseAny("delivered", expiredCopy, c.groups[g].unusedCopies())
 	}
 	for _, d := range t.destinations {
 		c.checkDestination(d)

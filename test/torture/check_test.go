@@ -63,8 +63,7 @@ func TestTheCheckerFindsEachAnomalyUnlessItHasACause(t *testing.T) {
 var sentences = map[excuse]string{
 	announcedLoss:  "[may be lost](replicas.md#after-a-power-cut)",
 	salvagedCopy:   "A send that was under way when the standby was cut off may be stored twice",
-	retention:      "deletes old messages, whether or not they were consumed",
-	expiredCopy:    "but not its retry, its dead letter or its entry in a lite topic",
+	retention:      "deletes old messages that nobody waits for",
 	removedShard:   "deletes its messages once all groups have consumed them",
 	lostSpool:      "Such a message is only on that node's disk",
 	repeatedSend:   "The producer repeats that send | The message may be stored twice",
@@ -82,7 +81,7 @@ var sentences = map[excuse]string{
 }
 
 // routingSentences extend excuses to the copies of bindings.
-var routingSentences = []string{"Retention does not wait for a binding", "give a destination two copies. A takeover with a salvage may do so too"}
+var routingSentences = []string{"give a destination two copies. A takeover with a salvage may do so too"}
 
 func TestEachExcuseHasASentenceAndANearMiss(t *testing.T) {
 	manual := strings.Join(strings.Fields(string(must(os.ReadFile("../../docs/operations/guarantees.md")))), " ")

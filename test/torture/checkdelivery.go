@@ -17,15 +17,12 @@ type groupChecker struct {
 	reread           timeline // deliveries to a Kafka member whose offsets a loss may have given to other messages
 	restarts         []restart
 
-	expiredCopies map[copyQueue]int // that no missing message has claimed yet
-	claimed       map[int]bool      // by number
-
 	resent map[resendCase]bool // the results of mayBeResent for the message that is being checked
 }
 
 func newGroupChecker(c *checker, g *group) *groupChecker {
 	own := c.disturbances.where(func(e *event) bool { return e.group != nil && e.group.name == g.name })
-	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), claimed: map[int]bool{}, resent: map[resendCase]bool{}}
+	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), resent: map[resendCase]bool{}}
 	k.changes = own.where(func(e *event) bool { return e.kind == membership && (e.group == g || !g.broadcast) })
 	for _, m := range c.topic.messages {
 		k.hangs = append(k.hangs, m.find(handled, g).where(func(e *event) bool { return e.end-e.start > syncTime/10 })...)
@@ -34,7 +31,6 @@ func newGroupChecker(c *checker, g *group) *groupChecker {
 		}
 	}
 	slices.SortStableFunc(k.hangs, func(a, b *event) int { return cmp.Compare(a.start, b.start) })
-	k.countExpiredCopies()
 	k.findRestarts()
 	return k
 }
@@ -76,28 +72,25 @@ func (c *groupChecker) checkDelivered(m *message) {
 	}
 	dead := g.dead[m.number] || g.queue && m.find(deadLetter, g) != nil // nobody resends those of a queue
 	missing := !dead && m.find(handled, g, succeeded) == nil
-	why := cmp.Or(c.goneUnread(m), announcedLoss.when(c.lostRetry(m) || c.lostRejection(m) || c.passed(m)))
-	if why == noExcuse {
-		why = c.lostCopy(m, missing)
-	}
+	why := cmp.Or(c.goneUnread(m), announcedLoss.when(c.lostRetry(m) || c.lostRejection(m) || c.passed(m)), c.expiredEntry(m))
 	if c.breaks("delivered", missing, why) {
 		c.await("delivered", g, m, "%s has not handled %s, and has no dead letter of it", g, m)
 	}
 }
 
-// goneUnread finds the cause for which a message may have left the topic before the group had it. Retention waits only for the consumers
-// of a queue that has made its own topic. The removal of a shard waits for groups, but not for broadcast members that are away.
+// goneUnread finds the cause for which a message may have left the topic before the group had it. The removal of a shard waits for groups,
+// but not for broadcast members that are away.
 func (c *groupChecker) goneUnread(m *message) excuse {
 	if len(m.copies) > 0 || c.group.queue && c.topic.fanOut != nil {
 		return noExcuse
 	}
 	if c.absences[m.number] != removedShard {
-		return c.absences[m.number]
+		return c.unlessHeld(m, c.absences[m.number])
 	}
 	for _, s := range c.removedShards(m) {
 		from, to := s.removal.start-aftermath, s.removal.end
-		if c.expiresBy(to) {
-			return retention
+		if why := c.unlessHeld(m, retention.when(c.expiresBy(to))); why != noExcuse {
+			return why
 		}
 		if c.group.broadcast && (c.changes.overlaps(from, to) || c.faults.overlaps(from, to)) {
 			return removedShard

@@ -4,8 +4,6 @@ import "time"
 
 var popping = groupKind{leased: true}
 
-const pullRetries, popRetries, deadLetters = "%RETRY%billing", "%RETRY%billing+orders", "%DLQ%billing"
-
 func undoneReset(s *script) {
 	s.consume(s.stored())
 	resets(20)(s)
@@ -22,38 +20,31 @@ var deliveryAnomalies = []anomaly{
 		misses: misses{"the first retry": loses(shardA, 9, 10), "later": loses(shardA, 20, 21), "another shard": loses(shardB, 13, 14), "a takeover": forks(shardA, 13, 14)},
 	},
 	{
-		name: "lost retry of an archived message", rule: "delivered", play: func(s *script) { s.archive(); s.fail(s.stored(), 1) },
-		why: expiredCopy, cause: expiresCopies(pullRetries, shardA, 1, 1),
-		misses: misses{
-			"it is retained": expiresCopies(pullRetries, shardA, 0, 1), "another shard": expiresCopies(pullRetries, shardB, 1, 1),
-			"a dead letter": expiresCopies(deadLetters, shardA, 1, 1),
+		name: "purged message of a group with offsets", rule: "delivered", play: func(s *script) {
+			s.store(s.send(succeeded), at(0)).copies = nil
+			both(holdsFromStart, expires(at(1)))(s)
 		},
+		why: retention, cause: isPurged, misses: misses{"retention": retains},
 	},
 	{
-		name: "lost dead letter of an archived message", rule: "delivered", play: func(s *script) { s.archive(); s.fail(s.stored(), maxRetries) },
-		why: expiredCopy, cause: expiresCopies(deadLetters, shardA, 1, 1), misses: misses{"it is retained": expiresCopies(deadLetters, shardA, 0, 1)},
-	},
-	{
-		name: "archived messages that are never popped", rule: "delivered", kind: popping, play: func(s *script) { s.archive(); s.stored(); s.stored(); s.stored() },
-		why: expiredCopy, cause: both(strikes(0, 20, 21), expiresCopies(popRetries, shardA, 3, 3)),
-		misses: misses{
-			"no receive has failed": expiresCopies(popRetries, shardA, 3, 3), "one too few": both(strikes(0, 20, 21), expiresCopies(popRetries, shardA, 2, 3)),
-			"one was popped": func(s *script) {
-				both(strikes(0, 20, 21), expiresCopies(popRetries, shardA, 3, 3))(s)
-				m := s.stored()
-				s.consume(m)
-				m.find(delivered, s.group)[0].attempt = 2
-			},
+		name: "expired message of a broadcast member", rule: "delivered", kind: groupKind{broadcast: true}, play: func(s *script) {
+			s.consume(s.stored())
+			s.store(s.send(succeeded), at(0)).copies = nil
+			s.topic.starts = []place{at(1)}
+			operates(Expires, 60, 61)(s) // the member has had the time to commit
 		},
+		why: retention, cause: operates(Expires, 15, 16), misses: misses{"after its commit": operates(Expires, 58, 59)},
 	},
+	{name: "lost retry of an archived message", rule: "delivered", play: func(s *script) { s.archive(); s.fail(s.stored(), 1) }},
+	{name: "lost dead letter of an archived message", rule: "delivered", play: func(s *script) { s.archive(); s.fail(s.stored(), maxRetries) }},
 	{
 		name: "expired entry of a lite topic", rule: "delivered", kind: popping, feature: liteName, play: func(s *script) {
 			s.archive()
 			s.stored().lite, s.stored().lite = "room", "room"
 			s.consume(s.first())
 		},
-		why: expiredCopy, cause: expiresCopies("%LMQ%$orders$room", shardA, 2, 2),
-		misses: misses{"the entry before": expiresCopies("%LMQ%$orders$room", shardA, 1, 2), "another lite topic": expiresCopies("%LMQ%$orders$hall", shardA, 2, 2)},
+		why: retention, cause: expiresLite("room", 2),
+		misses: misses{"the entry before": expiresLite("room", 1), "another lite topic": expiresLite("hall", 2)},
 	},
 	{name: "dead letter without a delivery", rule: "dead letter", play: func(s *script) { s.bury(s.stored()) }, misses: misses{"a crash": strikes(Kills, 0, 9)}},
 	{
@@ -80,10 +71,6 @@ var deliveryAnomalies = []anomaly{
 	{
 		name: "lost reset", rule: "reset", feature: resetName, play: undoneReset, why: announcedLoss, cause: loses(shardA, 19, 21),
 		misses: misses{"later": loses(shardA, 21, 22), "another shard": loses(shardB, 19, 21)},
-	},
-	{
-		name: "lost retry after a reset into the archive", rule: "reset", feature: resetName, kind: popping, play: both((*script).archive, undoneReset),
-		why: expiredCopy, cause: expiresCopies(popRetries, shardA, 1, 1), misses: misses{"it is retained": expiresCopies(popRetries, shardA, 0, 1)},
 	},
 	{
 		name: "two outputs", rule: "all or nothing", feature: transformName, kind: groupKind{wants: func(m *message) bool { return m.number == 0 }}, play: func(s *script) {
@@ -215,7 +202,7 @@ var repeatAnomalies = []anomaly{
 		name: "acknowledged and replayed", rule: "acknowledged", kind: popping, play: acknowledgedTwice, why: replay, cause: resets(630),
 		misses: misses{
 			"later": resets(670), "a resend of dead letters": resends(630),
-			"a resend after an outage and an expired letter": both(both(strikes(Kills, 610, 655), resends(657)), expiresCopies("%DLQ%billing", shardA, 1, 1)),
+			"a resend after an outage and an expired letter": both(both(strikes(Kills, 610, 655), resends(657)), retains),
 		},
 	},
 	{

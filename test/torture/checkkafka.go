@@ -35,7 +35,7 @@ func checkPolls(c *checker, m *message) {
 		if c.breaks("poll order", to <= from, why) {
 			c.violate("poll order", e.group, both, "%s has gone back from offset %d to %d", e.actor, from, to)
 		}
-		if c.breaks("poll skip", c.offsetBefore(e) > from, cmp.Or(why, retention.when(c.followsExpired(e)))) {
+		if c.breaks("poll skip", c.offsetBefore(e) > from, cmp.Or(why, c.groups[e.group].unlessHeld(m, retention.when(c.followsExpired(e))))) {
 			c.violate("poll skip", e.group, both, "%s has skipped from offset %d to %d", e.actor, from, to)
 		}
 	}

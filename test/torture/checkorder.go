@@ -93,16 +93,16 @@ func (c *groupChecker) checkHandledBefore(rule string, earlier, later *message, 
 	at := begun[0].start
 	done := slices.ContainsFunc(earlier.find(handled, g, succeeded), func(e *event) bool { return e.end <= at })
 	dead := !done && c.mayBeDead(earlier, at)
-	why = cmp.Or(why, announcedLoss.when(c.passed(earlier) || dead && c.lostRetry(earlier)), expiredCopy.when(c.expiredEntry(earlier)))
+	why = cmp.Or(why, announcedLoss.when(c.passed(earlier) || dead && c.lostRetry(earlier)), c.expiredEntry(earlier))
 	if dead && earlier.find(deadLetter, g) != nil {
 		done = true
 	} else if dead {
-		why = cmp.Or(why, expiredCopy.when(c.mayHaveLetter(earlier)))
+		why = cmp.Or(why, c.expiredLetter(earlier))
 	}
 	// A later delivery shows that the message was still there, unless another member may have fetched it in advance.
 	kept := func(d *event) bool { return d.start > at && (g.leased && d.lease > 0 || d.actor == begun[0].actor) }
 	if !done && !slices.ContainsFunc(earlier.find(delivered, g), kept) {
-		why = cmp.Or(why, c.absences[earlier.number])
+		why = cmp.Or(why, c.unlessHeld(earlier, c.absences[earlier.number]))
 	}
 	if c.breaks(rule, !done, why) {
 		c.violations = append(c.violations, violation{

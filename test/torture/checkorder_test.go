@@ -54,7 +54,10 @@ var orderAnomalies = []anomaly{
 			early, late := s.stored(), s.stored()
 			s.consume(late, early)
 		},
-		why: retention, cause: both(expiresFirst, prefetchesFirst), misses: misses{"one member has got both": expiresFirst, "it is retained": prefetchesFirst},
+		why: retention, cause: both(expiresFirst, prefetchesFirst), misses: misses{
+			"one member has got both": expiresFirst, "it is retained": prefetchesFirst,
+			"the group has offsets": both(holdsFromStart, both(expiresFirst, prefetchesFirst)),
+		},
 	},
 	{
 		name: "order behind an expired dead letter", rule: "handled in order", kind: ordered, play: func(s *script) {
@@ -62,7 +65,7 @@ var orderAnomalies = []anomaly{
 			s.fail(s.stored(), maxRetries)
 			s.consume(s.stored(), s.first())
 		},
-		why: expiredCopy, cause: expiresCopies(deadLetters, shardA, 1, 1), misses: misses{"another shard": expiresCopies(deadLetters, shardB, 1, 1)},
+		why: retention, cause: resends(100), misses: misses{"it is new": retains, "an earlier resend": resends(-5)},
 	},
 }
 
@@ -155,7 +158,9 @@ var kafkaAnomalies = []anomaly{
 			s.consume(before, after)
 			chain(delivered, before, after)
 		},
-		why: retention, cause: expires(at(3)), misses: misses{"one offset short": expires(at(2)), "another queue": expires(place{shardA, 1, 3})},
+		why: retention, cause: expires(at(3)), misses: misses{
+			"one offset short": expires(at(2)), "another queue": expires(place{shardA, 1, 3}), "the group has offsets": both(holdsFromStart, expires(at(3))),
+		},
 	},
 	{
 		name: "poll skip over a committed record", rule: "poll skip", feature: "Kafka group", play: func(s *script) {

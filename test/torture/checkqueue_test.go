@@ -86,7 +86,8 @@ var queueAnomalies = []anomaly{
 			s.store(s.send(succeeded), at(0)).copies, s.topic.fanOut = nil, &fanOut{}
 			expires(at(1))(s)
 		},
-		why: retention, cause: func(s *script) { s.topic.fanOut = nil }, misses: misses{"the queue has made its topic": retains},
+		why: retention, cause: both(func(s *script) { s.topic.fanOut = nil }, isPurged),
+		misses: misses{"the queue has made its topic": retains, "it has adopted its topic": func(s *script) { s.topic.fanOut = nil }},
 	},
 	{
 		name: "second copy from a delayed exchange", rule: "stored once", why: salvagedCopy, cause: forks(shardB, 5, 6),

@@ -15,7 +15,7 @@ type routeChecker struct {
 	gone    []*shardReading
 	found   map[int][]place // the copies by number, also those in the shards that are gone
 	expired int             // offsets that retention has deleted from the destination, and that no message has claimed
-	lost    int             // the same for the originals that the bindings count as lost
+	lost    int             // the same for the purged originals that the bindings count as lost
 }
 
 func (c *checker) checkDestination(d *destination) {
@@ -150,7 +150,7 @@ func (c *routeChecker) checkRouted(m *message) {
 	)
 	switch {
 	case why != noExcuse || missing <= 0:
-	case missing <= c.lost && len(m.copies) < len(places):
+	case missing <= c.lost && len(m.copies) < len(places) && c.purged():
 		c.lost, why = c.lost-missing, retention
 	case missing <= c.expired:
 		c.expired, why = c.expired-missing, retention

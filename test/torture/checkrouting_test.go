@@ -63,8 +63,8 @@ func withinAResize(s *script) {
 
 var routingAnomalies = []anomaly{
 	{
-		name: "original deleted before its copy", rule: "routed", play: routesFromStart(), why: retention, cause: both(expiresFirst, countsLost),
-		misses: misses{"it is not counted": expiresFirst, "another one is counted": countsLost},
+		name: "original deleted before its copy", rule: "routed", play: routesFromStart(), why: retention, cause: both(isPurged, both(expiresFirst, countsLost)),
+		misses: misses{"it is not counted": both(isPurged, expiresFirst), "another one is counted": both(isPurged, countsLost), "no purge": both(expiresFirst, countsLost)},
 	},
 	{
 		name: "original deleted before its binding", rule: "routed", play: both(binds(fromEarliest, 30), routes()), why: retention, cause: expiresFirst,

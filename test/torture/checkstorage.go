@@ -209,10 +209,10 @@ func (c *checker) countExpired(starts []place) {
 }
 
 // checkBatch requires all messages of a batch or an XA branch, if one is stored. They share a shard and an entry of its log.
-// A topic that keeps unconsumed messages may keep only some of them.
+// Retention may have left only those that somebody awaits.
 func (c *checker) checkBatch(m *message) {
 	begun := slices.ContainsFunc(m.batch, func(other *message) bool { return other != m && len(other.copies) > 0 })
-	consumed := c.topic.fanOut != nil && c.absences[m.number] == retention && m.wasDelivered()
+	consumed := c.absences[m.number] == retention && m.wasSeen()
 	if begun && c.breaks("all or nothing", len(m.copies) == 0 && !consumed, noExcuse) {
 		c.await("all or nothing", nil, m, "%s is missing, and other messages of its batch are stored", m)
 	}

@@ -9,7 +9,6 @@ const (
 	announcedLoss  excuse = "announced loss"
 	salvagedCopy   excuse = "salvage"
 	retention      excuse = "retention"
-	expiredCopy    excuse = "expired copy"
 	removedShard   excuse = "removed shard"
 	lostSpool      excuse = "lost spool"
 	repeatedSend   excuse = "repeated send"

@@ -42,17 +42,17 @@ func (a *actor) resetToEarliest(g *group) error {
 	return a.administer(http.MethodPost, g.path()+"/reset", manage.Reset{Topic: a.topic.name, To: "earliest"}, nil)
 }
 
-// setFirstOffsets follows the manual's advice for a new group. A gRPC consumer cannot choose its start, and begins at the end of a queue
-// whose first message has left the log before the first receive.
+// setFirstOffsets follows the manual's advice for a new group. Retention waits for the group from then on. A broadcast group has no members
+// to reset yet, and a lite topic no queue.
 func (a *actor) setFirstOffsets(g *group) bool {
 	expires := slices.ContainsFunc(a.enabled, func(f *feature) bool { return f.traits&Expires != 0 })
 	imported := g.topic.name == importedTopic && g.topic.server == "" // its groups have the offsets of the source
-	if !expires || imported || !g.leased || g.feature.name == liteName {
+	if !expires || imported || g.broadcast || g.feature.name == liteName {
 		return true
 	}
 	return a.until("set the offsets of "+g.name, func() error {
 		e := a.event(operation, nil, "sets the offsets of "+g.name)
-		e.feature, e.group, e.traits = "first offsets", g, Replays
+		e.feature, e.group, e.traits = firstOffsetsName, g, Replays
 		return a.record(e, func() error { return a.resetToEarliest(g) })
 	})
 }
@@ -74,9 +74,6 @@ func checkReplay(c *checker, m *message) {
 		}
 		reset := resets[len(resets)-1]
 		missing := deliveries[len(deliveries)-1].end < reset.start && !g.dead[m.number]
-		if why == noExcuse && g.leased { // a lease whose answer was lost ends in a retry
-			why = c.groups[g].lostCopy(m, missing)
-		}
 		if c.breaks("reset", missing, why) {
 			c.await("reset", g, m, "%s has not got %s again after the reset at %.3f", g, m, reset.start.Seconds())
 		}

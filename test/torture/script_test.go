@@ -173,8 +173,15 @@ func expires(start place) act {
 	return both(retains, func(s *script) { s.topic.starts = []place{start} })
 }
 
-func expiresCopies(topic, shard string, first, next int) act {
-	return func(s *script) { s.topic.copyBounds = map[copyQueue]queueBounds{{topic, shard}: {first, next}} }
+func expiresLite(name string, first int) act {
+	return func(s *script) { s.topic.liteStarts = map[liteQueue]int{{name, shardA}: first} }
+}
+
+// holdsFromStart gives the group its first offsets before the first send.
+var holdsFromStart = happens(event{kind: operation, feature: firstOffsetsName, traits: Replays}, -200, -199)
+
+func isPurged(s *script) {
+	happens(event{kind: operation, traits: Expires, topic: s.topic}, 100, 101)(s)
 }
 
 // removes records a removal, whose last complete audit was at its beginning, and has found the messages with some numbers.

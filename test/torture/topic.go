@@ -21,7 +21,7 @@ type topic struct {
 	name         string
 	born         time.Duration // tells incarnations apart
 	attributes   map[string]string
-	retained     bool // if it is kept for ever, the disks keep it, and so its retries and dead letters
+	retained     bool // if it is kept for ever, the disks keep it
 	features     []*feature
 	groups       []*group
 	destinations []*destination
@@ -32,8 +32,8 @@ type topic struct {
 	messages    []*message
 	starts      []place // the first offsets of the queues that retention has shortened, by the latest audit
 	resized     *resizeSteps
-	drained     time.Duration             // when its further queues were seen to be removed; 0: never
-	copyBounds  map[copyQueue]queueBounds // by the latest audit
+	drained     time.Duration     // when its further queues were seen to be removed; 0: never
+	liteStarts  map[liteQueue]int // by the latest audit
 	shardAudits []*shardAudit
 
 	hiddenOffsets int             // how many offsets the records of transactions may have that are not known to be committed

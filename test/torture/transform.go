@@ -36,7 +36,7 @@ func checkOutputs(c *checker, input *message) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
 	}
 	missing := len(stored) < len(input.copies) && !g.dead[input.number]
-	if len(input.copies) > 0 && c.breaks("all or nothing", missing, c.groups[g].lostCopy(input, missing)) {
+	if len(input.copies) > 0 && c.breaks("all or nothing", missing, c.groups[g].expiredLetter(input)) {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
 	}
 }
