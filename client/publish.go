@@ -53,7 +53,8 @@ type publishedCopy struct {
 // routing key, and Topic and Flag must be empty. Publish returns when all copies have an outcome, and makes one attempt.
 //
 // The error is nil if there are copies and all are stored. Otherwise it matches [ErrUnrouted], or the error of the first copy that is not
-// stored; the other copies stay. After [ErrUncertain], publishing the message again may store it twice: see [Message.ID].
+// stored; the other copies stay. A paused or stopped binding gives [ErrRefused] and keeps its copy as a dead letter, so do not repeat that message.
+// After [ErrUncertain], publishing the message again may store it twice: see [Message.ID].
 func (p *Producer) Publish(ctx context.Context, exchange string, m *Message) ([]Copy, error) {
 	body, err := encodePublished(m)
 	if err != nil {

@@ -258,10 +258,12 @@ func TestAChangeOfRightsNamesTheBindingsThatItStops(t *testing.T) {
 	code, _, said := metaq(append(strings.Fields("access user remove shop --yes"+r.flags), "-s", r.server)...)
 	require.Zero(t, code, said)
 	require.Regexp(t, `(?s)route update b --adopt.*exchange:orders → audit.*user removed`, said)
+	r.until("alarm list"+r.flags, "Binding b does not deliver")
 
 	r.refuses("route publish orders --body kept", "dead-letter resend --group METAQ_BINDING_b")
 	r.until("alarm list"+r.flags, "binding-dead-letters")
-	r.run("route update b --adopt", "dead-letter resend --group METAQ_BINDING_b --from earliest --yes")
+	r.until("route update b --adopt"+r.flags, "1 dead letter not delivered yet")
+	r.run("dead-letter resend --group METAQ_BINDING_b --from earliest --yes")
 	r.requireBodies("audit", "kept")
 }
 

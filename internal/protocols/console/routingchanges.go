@@ -84,7 +84,7 @@ func (v *view) pauseBinding() (*action, error) {
 	return v.bindingAction(func(*routing.Binding) *action {
 		return &action{
 			title: v.T("Pause"), undo: v.T("Resume the binding."), do: v.changeBinding(routing.BindingChange{Paused: new(true)}),
-			effect: v.T("The messages of a topic wait there, for as long as retention keeps them. A message that is published to an exchange gets no copy by this binding."),
+			effect: v.T("The messages of a topic wait there. A binding from an exchange keeps its copies as dead letters, which an administrator can resend."),
 		}
 	})
 }

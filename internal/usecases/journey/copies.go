@@ -16,7 +16,7 @@ import (
 type Copy struct {
 	Topic   string     `json:"topic"`
 	Binding string     `json:"binding,omitempty" doc:"That has made it; absent for the original."`
-	Refused bool       `json:"refused,omitempty" doc:"The topic has refused it, so it is a dead letter of the binding."`
+	Refused bool       `json:"refused,omitempty" doc:"It is a dead letter: the topic has refused it, or the binding was paused or stopped."`
 	Time    time.Time  `json:"time"`
 	Message manage.Ref `json:"message"`
 }

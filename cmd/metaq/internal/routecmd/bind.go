@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
@@ -52,7 +53,7 @@ func newBind() *cobra.Command {
 	filter, dryRun := filterFlags(cmd), cli.DryRunFlag(cmd)
 	cmd.Flags().StringVar(&r.Name, "name", "", "the binding's `NAME`; default: one that is made from the rest")
 	cmd.Flags().StringVar(&r.Since, "since", "", "from a topic: also copy the stored messages from this `TIME` on, from an age like 2h, or from earliest")
-	cmd.Flags().BoolVar(&r.Paused, "paused", false, "let the messages wait until the binding is resumed")
+	cmd.Flags().BoolVar(&r.Paused, "paused", false, "begin paused; see metaq route pause --help")
 	return cli.SetupAPICommand(cmd, cobra.ExactArgs(2), func(ctx context.Context, c cli.Call) (err error) {
 		r.From, r.To, r.DryRun = graph.Node(c.Args[0]), graph.Node(c.Args[1]), *dryRun
 		if r.Filter, err = filter(); err != nil {
@@ -98,7 +99,13 @@ func change(ctx context.Context, c cli.Call, what routing.BindingChange, format 
 	if err := c.Do(ctx, http.MethodPatch, cli.Path("bindings", c.Args[0]), what, &b); err != nil {
 		return err
 	}
-	return report(c, &b, format)
+	if err := report(c, &b, format); err != nil {
+		return err
+	}
+	if b.DeadLetters > 0 && b.State == routing.Active {
+		cli.Done(c.Cmd, "%s not delivered yet: `metaq dead-letter resend --group %s --from earliest`", cli.Counted(b.DeadLetters, "dead letter"), names.ShownGroup(b.DeadLetterGroup))
+	}
+	return nil
 }
 
 func newUpdate() *cobra.Command {
@@ -127,7 +134,7 @@ func newUpdate() *cobra.Command {
 func newPause() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "pause BINDING", Short: "Stop the copies of a binding for a time",
-		Long:    "The messages of a topic wait there, for as long as retention keeps them. A message that is published to an exchange gets no copy by this binding.",
+		Long:    "The messages of a topic wait there. A binding from an exchange keeps its copies as dead letters, which an administrator can resend.",
 		Example: "  metaq route pause eu",
 	}
 	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {

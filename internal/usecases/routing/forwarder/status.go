@@ -235,15 +235,15 @@ func (s *Service) Figures() []sample.Binding {
 			list = append(list, s.Progress(b.(*broker.Broker), string(topic), 0)...) //nolint:forcetypeassert // the map has nothing else
 		}
 	}
-	leads := s.control.Leader().Here
+	leads, controlled := s.control.Leader().Here, s.control.Controlled() // only an ended approval stops a declared binding
 	for _, b := range g.Bindings("") {
 		one := sample.Binding{Name: b.Name, Copies: b.Copies.Load()}
-		if leads && b.From.IsTopic() && !b.Paused && !b.AwaitsConsent {
+		if leads && (!b.Declared || controlled) && !b.Paused && !b.AwaitsConsent {
 			if err := b.StoppedBy(s.graph.Check(b)); err != nil { // also while no message waits
 				one.Problem = err.Error()
 			}
 		}
-		if one.Copies > 0 || leads && b.From.IsTopic() {
+		if one.Copies > 0 || one.Problem != "" || leads && (b.From.IsTopic() || b.Paused) {
 			one.Owner = s.graph.Owner(&b.Creator)
 			list = append(list, one)
 		}
