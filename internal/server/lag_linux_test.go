@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,4 +98,24 @@ func TestLagIsOneNumberAndAddedShardsAreReadFromTheBeginning(t *testing.T) {
 	added.sends(t, "T")
 	at, _ := added.does(t, protocol.ReqQueryConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "setZeroIfNotFound", "false").Ext.Get("offset")
 	require.Equal(t, "0", string(at), "the group has no offset in the control shard, and is not new all the same")
+}
+
+func TestAReplicaNamesTheGroupsOfAShardWithoutALeader(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	first := all[0]
+	first.does(t, protocol.ReqUpdateAndCreateTopic, "", append(topicFields("T", "1", ""), "metaqShard", "*")...)
+	first.at("broker-c").sends(t, "T")
+	first.at("broker-c").does(t, protocol.ReqUpdateConsumerOffset, "", commitFields("G", "1")...)
+	until(t, func() error {
+		b, release := first.Borrow("broker-c")
+		defer release()
+		return unless(slices.Contains(b.OffsetTopics("G"), "T"))
+	})
+	stopAll(all[1:])
+	awaitNoLeader(t, first, "broker-c")
+	names, silent := first.broker.Config().Others.ConsumersOf(t.Context(), "broker-a", []string{"T"}, true)
+	require.Equal(t, map[string][]string{"T": {"G"}}, names)
+	require.Contains(t, silent, "broker-c")
 }

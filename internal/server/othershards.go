@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -21,16 +22,30 @@ func (o otherShards) TopicsOf(shard, group string) (topics []string) {
 	return topics
 }
 
-// ConsumersOf implements config.OtherShards. It reads no follower but the control shard's, which is as new as the topics that were copied from it.
-// Another one may still have the offsets of a deleted topic with the same name.
-func (o otherShards) ConsumersOf(ctx context.Context, shard string, topics []string, all bool) map[string][]string {
-	found := o.n.broker.Consumers(topics)
-	if all {
-		ctx, cancel := context.WithTimeout(ctx, consumersTime)
-		defer cancel()
-		for topic, names := range o.n.manage.ConsumersOf(ctx, shard, topics) {
+// ConsumersOf implements config.OtherShards. The replica of the control shard is as new as the topics that were copied from it. Other
+// replicas only stand in for silent leaders, and may still have the offsets of a deleted topic with the same name.
+func (o otherShards) ConsumersOf(ctx context.Context, shard string, topics []string, all bool) (found map[string][]string, silent []string) {
+	found = o.n.broker.Consumers(topics)
+	if !all {
+		return found, nil
+	}
+	add := func(more map[string][]string) {
+		for topic, names := range more {
 			found[topic] = append(found[topic], names...)
 		}
 	}
-	return found
+	ctx, cancel := context.WithTimeout(ctx, consumersTime)
+	defer cancel()
+	answered, silent := o.n.manage.ConsumersOf(ctx, shard, topics)
+	add(answered)
+	for b := range o.n.eachBroker {
+		if slices.Contains(silent, b.Config().Name) {
+			add(b.Consumers(slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+				own, _ := b.CatalogTopic(name)
+				current, exists := o.n.broker.CatalogTopic(name)
+				return !exists || own.ID != current.ID
+			})))
+		}
+	}
+	return found, silent
 }

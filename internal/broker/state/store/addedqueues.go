@@ -13,7 +13,7 @@ import (
 
 // A group is new in a topic only once. Before a shard gets more queues of a topic, every group that has offsets in the topic, in any shard, gets an
 // offset at the beginning of each added queue. Pulls, pops and the lag then need no special case. The offsets come first, so a failure in between
-// loses nothing: the change is repeated, and a commit never moves an offset back.
+// loses nothing: the change is repeated, and a commit never moves an offset back. A shard that does not answer is asked again later: see lategroups.go.
 
 // SubgroupPrefix begins the member part of a subgroup's name. Part of the on-disk format.
 const SubgroupPrefix = "subscription-"
@@ -51,29 +51,50 @@ func (s *Store) startAddedQueues(ctx context.Context, commands []entry.Command) 
 	if len(added) == 0 {
 		return nil
 	}
-	topics, conf := slices.Sorted(maps.Keys(added)), s.Config()
-	consumers := s.Consumers(topics)
-	if conf.Others != nil {
-		catchingUp := s.Term() == 0 // a new leader copies the topics that were made before, for example on a new shard
-		for topic, names := range conf.Others.ConsumersOf(ctx, conf.Name, topics, established || catchingUp) {
-			consumers[topic] = append(consumers[topic], names...)
-		}
-	}
+	catchingUp := s.Term() == 0 // a new leader copies the topics that were made before, for example on a new shard
+	topics := slices.Sorted(maps.Keys(added))
+	consumers, silent := s.allConsumers(ctx, topics, established || catchingUp)
 	var starts []entry.Command
-	for _, topic := range topics {
-		slices.Sort(consumers[topic])
-		for _, name := range slices.Compact(consumers[topic]) {
-			if items := s.withoutOffset(name, topic, added[topic]); len(items) > 0 {
-				starts = append(starts, &entry.CommitOffsets{Group: name, Topic: topic, Items: items})
-			}
-		}
+	for _, name := range topics {
+		a := added[name]
+		starts = append(starts, s.startCommands(name, consumers[name], a.queues)...)
+		starts = append(starts, s.askLater(a, silent)...)
 	}
 	return s.DoAll(ctx, starts...)
 }
 
-// addedQueues finds, by topic, the first offset of each queue that commands make readable in this shard. established is false if all those topics
+// allConsumers is Consumers with those of the other shards. For all and silent, see [config.OtherShards].
+func (s *Store) allConsumers(ctx context.Context, topics []string, all bool) (consumers map[string][]string, silent []string) {
+	consumers, conf := s.Consumers(topics), s.Config()
+	if conf.Others == nil {
+		return consumers, nil
+	}
+	others, silent := conf.Others.ConsumersOf(ctx, conf.Name, topics, all)
+	for topic, names := range others {
+		consumers[topic] = append(consumers[topic], names...)
+	}
+	return consumers, silent
+}
+
+// startCommands gives consumers the offsets that they lack in some queues.
+func (s *Store) startCommands(topic string, consumers []string, queues []entry.QueueAt) (starts []entry.Command) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(consumers))) {
+		if items := s.withoutOffset(name, topic, queues); len(items) > 0 {
+			starts = append(starts, &entry.CommitOffsets{Group: name, Topic: topic, Items: items})
+		}
+	}
+	return starts
+}
+
+// addition is the queues that a topic gets in this shard, each with its first offset.
+type addition struct {
+	topic  *entry.Topic
+	queues []entry.QueueAt
+}
+
+// addedQueues finds, by topic, the queues that commands make readable in this shard. established is false if all those topics
 // seem to be new in the whole cluster.
-func (s *Store) addedQueues(commands []entry.Command) (added map[string][]entry.QueueAt, established bool) {
+func (s *Store) addedQueues(commands []entry.Command) (added map[string]addition, established bool) {
 	for _, c := range commands {
 		put, ok := c.(*entry.PutTopic)
 		if !ok || message.IsRetryTopic(put.Topic.Name) { // clients read retries from the beginning
@@ -98,9 +119,9 @@ func (s *Store) addedQueues(commands []entry.Command) (added map[string][]entry.
 			continue
 		}
 		if added == nil {
-			added = map[string][]entry.QueueAt{}
+			added = map[string]addition{}
 		}
-		added[name], established = items, established || old != nil || put.Topic.Shards != nil
+		added[name], established = addition{&put.Topic, items}, established || old != nil || put.Topic.Shards != nil
 	}
 	return added, established
 }
