@@ -26,7 +26,7 @@ func addOffsetFlags(cmd *cobra.Command) *offsetFlags {
 	f := &offsetFlags{}
 	cmd.Flags().StringVarP(&f.group, "group", "g", "", "consumer `GROUP`")
 	cmd.Flags().StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
-	cmd.Flags().StringVar(&f.member, "member", "", "only the broadcast member with that client `ID`")
+	cmd.Flags().StringVar(&f.member, "member", "", "only the broadcast member with that client `ID`; delete also takes a subgroup, as subscription-HASH")
 	return f
 }
 

@@ -30,6 +30,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/absentees"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
@@ -262,6 +263,7 @@ func (b *Broker) assemble(o *Options) {
 	b.Missed = missed.New(st, b.Records)
 	b.Audit = audit.New(st, b.Records, o.ClusterFormat)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
+	b.Clients.Staying = absentees.New(st, b.Records, b.Clients, b.Missed).Tend
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.Breakers = breaker.New(st, b.Records)
 	st.Gates.Add(b.Breakers)
@@ -386,7 +388,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties returns the background tasks that run while this node leads. Timers, pops and transactions check the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run}
+	return []func(context.Context) error{b.Clients.Run, b.store.StartLateGroups, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run}
 }
 
 // tidy periodically samples the meters, and drops silent clients and other expired state, until ctx ends.

@@ -175,6 +175,9 @@ func (d *day) second(traffic bool) {
 		p.step(traffic)
 	}
 	require.NoError(d.t, d.b.transactions.Tend(d.t.Context()))
+	if time.Now().Second()%10 == 0 {
+		d.b.Clients.RetireSubgroups(d.t.Context())
+	}
 	for _, i := range d.rng.Perm(len(d.members)) {
 		d.members[i].step()
 	}

@@ -188,6 +188,7 @@ var layers = []layerRule{
 	{path: "internal/broker/delivery/letters", layer: 5, sublayer: 5},
 	{path: "internal/broker/delivery/sending", layer: 5, sublayer: 5},
 	{path: "internal/broker/delivery/pulling", layer: 5, sublayer: 5},
+	{path: "internal/broker/lifecycle/absentees", layer: 5, sublayer: 6, onlyBy: "internal/broker"},
 	{path: "internal/broker/lifecycle/holding", layer: 5, sublayer: 6},
 	{path: "internal/broker/lifecycle/retention", layer: 5, sublayer: 7, onlyBy: "internal/broker internal/protocols/kafka internal/usecases/queues"},
 	{path: "internal/broker/lifecycle/archiving", layer: 5, sublayer: 8},

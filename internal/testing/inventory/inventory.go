@@ -52,7 +52,9 @@ var Kinds = []Kind{
 		"KindPostponePop", "KindOwnQueues",
 	}},
 	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "deadletters.resendTable"}},
-	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets", "missed.counts", "holding.absences"}},
+	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{
+		"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets", "missed.counts", "holding.absences", "absentees.subgroups",
+	}},
 	{"Sequences", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindProducerBatch"}},
 	{"Open Kafka transactions", fates{Kept, Blocks, Dropped, Dropped, Dropped, Dropped, Dropped}, []string{
 		"KindTransactionBatch", "kafkatxn.rows", "kafkatxn.offsetsRows",

@@ -11,7 +11,7 @@ import (
 )
 
 // DeleteOffsets deletes a group's offsets in a topic, with those of its subgroups and broadcast members. If name is a subgroup or a member,
-// it deletes only those offsets. It is refused while members are connected that would commit the offsets again.
+// it deletes only those offsets, and a subgroup ends. It is refused while members are connected that would commit the offsets again.
 func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) error {
 	group, client, one := store.SplitMember(name)
 	for _, m := range s.clients.Members(group) {
@@ -29,8 +29,12 @@ func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) 
 		commands = append(commands, &entry.DeleteOffsets{Group: name, Topic: topic, Actor: actor})
 		s.progress.drop(name, topic)
 	}
-	if commands == nil {
+	ended := s.clients.EndSubgroup(name) // else the next pull of another subgroup would give it offsets again
+	if commands == nil && !ended {
 		return refusal.New(refusal.NoOffset, "group %s has no offsets in topic %s", name, topic)
+	}
+	if commands == nil {
+		return nil
 	}
 	defer s.readings.forget(name, topic)
 	return s.store.Do(ctx, commands...)

@@ -60,6 +60,9 @@ func (s *Service) ResetOffset(ctx context.Context, group, topic string, items []
 // resetSubgroups returns the commands that apply a group's reset to its subgroups.
 func (s *Service) resetSubgroups(reset entry.ResetOffsets) (commands []entry.Command) {
 	for _, g := range s.clients.Role(nil, reset.Group).Split.All() {
+		if g.Consumer != nil && g.Consumer.Type == clients.ConsumePop && s.store.Committed(g.Name, reset.Topic) == nil {
+			continue // pops go by the offsets of the group, so nothing would ever move those of the subgroup
+		}
 		own := reset
 		own.Group = g.Name
 		commands = append(commands, &own)

@@ -48,7 +48,8 @@ func (p *Pass) arrange(r *reading, o groupQueue, s *clients.Split) {
 			continue
 		}
 		h := r.share(g.Name)
-		if h == nil || !h.Came.Equal(g.Came) {
+		followed := h != nil && h.Members == 0 && p.tx.Offsets(g.Name, o.topic).At(o.queue) > h.done // see package absentees
+		if h == nil || !h.Came.Equal(g.Came) || followed {
 			h = &share{}
 			h.restart(p.table(g.Name, o).At(o.queue))
 			if c := r.reader(g.Name); c != nil && h.from == offset.None { // otherwise the other subgroups would begin behind its first commit

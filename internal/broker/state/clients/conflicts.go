@@ -85,7 +85,7 @@ func differences(group string, subgroups map[string][]Member, ordered bool) Conf
 		kind = ConflictTopics
 	}
 	slices.Sort(who)
-	what := fmt.Sprintf("each message goes to one member that subscribes it, and is passed over if none has been connected for %v", subgroupAbsence)
+	what := "each message goes to one member that subscribes it, and is lost if none connects within group-absence-time"
 	if ordered {
 		what += "; in a locked queue it waits until such a member has the lock"
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,8 +25,10 @@ import (
 const (
 	// maxSubgroups bounds the work for each message of a split group. Members beyond it are treated as if it were not split.
 	maxSubgroups = 64
-	// subgroupAbsence is how long a subgroup without members keeps its offsets while the rest of its group is connected.
-	subgroupAbsence = 10 * time.Minute
+	// SubgroupAbsence is how long a subgroup without members stays at least, while the rest of its group is connected. See [Table.Staying].
+	SubgroupAbsence = 10 * time.Minute
+	// retirePeriod is the time between two looks at the subgroups.
+	retirePeriod = 10 * time.Second
 )
 
 // Subgroup is the members of a group that have identical subscriptions.
@@ -33,8 +36,9 @@ type Subgroup struct {
 	Name     string
 	Consumer *Consumer // what they subscribe; nil: none has connected since the start
 	Members  int
-	Came     time.Time // distinguishes the subgroup from an earlier one of the same name
-	left     time.Time // since when the subgroup has had no members
+	Came     time.Time        // distinguishes the subgroup from an earlier one of the same name
+	LeftAt   message.Position // the end of the log when its last member left; 0: it has members, or has had none since the start
+	left     time.Time        // since when the subgroup has had no members
 }
 
 // Split is the subgroups of a group, by name. Immutable.
@@ -90,14 +94,14 @@ func (t *Table) regroup(group string) {
 	list, now := slices.Clone(t.splits[group].All()), time.Now()
 	for i := range list {
 		if list[i].Members > 0 {
-			list[i].Members, list[i].left = 0, now
+			list[i].Members, list[i].left, list[i].LeftAt = 0, now, t.logEnd()
 		}
 	}
 	for name, members := range t.rosterOf(group).subgroups {
 		n := anyOf(members).consumers[group]
 		switch i := slices.IndexFunc(list, func(g Subgroup) bool { return g.Name == name }); {
 		case i >= 0:
-			list[i].Consumer, list[i].Members = n, len(members)
+			list[i].Consumer, list[i].Members, list[i].LeftAt = n, len(members), 0
 		case len(list) <= maxSubgroups:
 			list = append(list, Subgroup{Name: name, Consumer: n, Members: len(members), Came: now})
 		}
@@ -116,6 +120,21 @@ func (t *Table) regroup(group string) {
 		slices.SortFunc(list, func(a, b Subgroup) int { return strings.Compare(a.Name, b.Name) })
 		t.splits[group] = &Split{list}
 	}
+}
+
+// logEnd is 0 for a table without a store.
+func (t *Table) logEnd() message.Position {
+	if t.store == nil {
+		return 0
+	}
+	return t.store.Shard.Applied()
+}
+
+// Splits returns the subgroups of all split groups.
+func (t *Table) Splits() map[string]*Split {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return maps.Clone(t.splits)
 }
 
 // Role describes a client's membership in a group.
@@ -179,8 +198,8 @@ func (t *Table) resumeGroups() {
 }
 
 // retire removes the subgroups that have been absent for too long, and a group's last subgroup, which merges back into the group. It
-// returns the subgroups whose offsets can be deleted.
-func (t *Table) retire(now time.Time) (absent, last []string) {
+// spares those that are staying, and returns the subgroups whose offsets can be deleted.
+func (t *Table) retire(now time.Time, staying map[string]bool) (absent, last []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for group, s := range t.splits {
@@ -189,7 +208,7 @@ func (t *Table) retire(now time.Time) (absent, last []string) {
 			if len(t.groups[group]) == 0 {
 				g.left = now
 			}
-			if g.Members == 0 && now.Sub(g.left) > subgroupAbsence {
+			if g.Members == 0 && now.Sub(g.left) > SubgroupAbsence && !staying[g.Name] {
 				t.retired[g.Name] = struct{}{}
 			} else {
 				list = append(list, g)
@@ -198,7 +217,7 @@ func (t *Table) retire(now time.Time) (absent, last []string) {
 		switch {
 		case len(list) == 0:
 			delete(t.splits, group)
-		case len(list) == 1 && list[0].Members > 0:
+		case len(list) == 1 && list[0].Members > 0 && !staying[list[0].Name]:
 			delete(t.splits, group)
 			last = append(last, list[0].Name)
 		case !slices.Equal(list, s.Subgroups):
@@ -216,7 +235,7 @@ func (t *Table) retire(now time.Time) (absent, last []string) {
 
 // Run retires subgroups until ctx ends.
 func (t *Table) Run(ctx context.Context) error {
-	tick := time.NewTicker(subgroupAbsence / 10)
+	tick := time.NewTicker(retirePeriod)
 	defer tick.Stop()
 	for {
 		select {
@@ -230,14 +249,18 @@ func (t *Table) Run(ctx context.Context) error {
 
 // RetireSubgroups deletes the offsets of subgroups that have ended. If that fails, the next start finds them and they end again.
 func (t *Table) RetireSubgroups(ctx context.Context) {
-	absent, last := t.retire(time.Now())
+	var staying map[string]bool
+	if t.Staying != nil {
+		staying = t.Staying(ctx)
+	}
+	absent, last := t.retire(time.Now(), staying)
 	var commands []entry.Command
 	for _, name := range last {
 		commands = append(commands, t.inherit(name)...)
 	}
 	for _, name := range absent {
 		group, _, _ := store.SplitMember(name)
-		t.store.Log.Info("a subscription has left its group: messages that only it wanted are passed over", "group", group, "subgroup", name)
+		t.store.Log.Info("a subscription has left its group", "group", group, "subgroup", name)
 	}
 	for _, name := range append(absent, last...) {
 		commands = append(commands, &entry.DeleteGroup{Name: name, CleanOffsets: true})
@@ -257,6 +280,20 @@ func (t *Table) inherit(name string) (commands []entry.Command) {
 		commands = append(commands, &entry.CommitOffsets{Group: group, Topic: topic, Items: t.store.Committed(name, topic)})
 	}
 	return commands
+}
+
+// EndSubgroup ends a subgroup that has no members, and reports whether there was one. [Table.RetireSubgroups] deletes its offsets.
+func (t *Table) EndSubgroup(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	group, _, _ := store.SplitMember(name)
+	before := t.splits[group].All()
+	list := slices.DeleteFunc(slices.Clone(before), func(g Subgroup) bool { return g.Name == name && g.Members == 0 })
+	if len(list) == len(before) {
+		return false
+	}
+	t.splits[group], t.retired[name] = &Split{list}, struct{}{}
+	return true
 }
 
 // ForgetSubgroups forgets the subgroups of a group whose offsets were deleted.

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,8 @@ import (
 // Table tracks the connected clients of a shard, with their groups and subscriptions.
 type Table struct {
 	Locks *Locks
+	// Staying, if set, is called before subgroups are retired, and names those that have to stay.
+	Staying func(context.Context) map[string]bool
 
 	store   *store.Store
 	filters filter.Parser
