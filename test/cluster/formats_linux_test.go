@@ -40,7 +40,10 @@ func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 		if (format == 18 || format == 19) && !long {
 			continue // the folders of the releases 29aaa797 and 42bd52d9 have the same contents
 		}
-		requireWhole(t, fmt.Sprint("format", format), format, first)
+		n := requireWhole(t, fmt.Sprint("format", format), format, first)[0]
+		if format >= 20 {
+			n.requireWaiting("--token-file", n.path("session"))
+		}
 	}
 }
 
@@ -163,6 +166,11 @@ func (n *node) requireRecords(name string, format int) {
 		require.Equal(t, map[place]string{in(1): "stays", in(2): "new"}, n.read("thinned"))
 		require.Contains(t, n.must("message", "get", "--topic", "thinned", "--output", "json"), `"`+strings.Repeat("t", 40_000)+`"`)
 		require.Equal(t, map[place]string{{queue{"broker-b", 0}, 1}: "committed"}, n.read("transacted"), "the restore aborts the open transaction")
+	}
+	if format >= 20 {
+		in := func(offset int64) place { return place{queue{"broker-d", 0}, offset} }
+		require.Equal(t, map[place]string{in(1): "first", in(2): "second"}, n.read("awaited"))
+		n.awaitAnswer("retention.queue.bytes=1000000", "topic", "show", "limited", "--token-file", n.path("session"))
 	}
 }
 

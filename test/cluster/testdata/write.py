@@ -256,6 +256,17 @@ def add_scale(run: Callable[[str], str], host: str) -> None:
     time.sleep(2)  # until its first step has begun
 
 
+def add_awaited(run: Callable[[str], str], host: str) -> None:
+    """Adds what came with format 20: two messages for which a group waits, in the segment that add_retention deletes."""
+    run("topic create awaited --queues 1 --broker broker-d")
+    for body in ("finished", "first", "second"):
+        run(f"message send --topic awaited --body {body}")
+    topic = f"http://{host}:{PORT}/api/v1/topics/awaited"
+    with urllib.request.urlopen(f"{topic}/receive?group=slow&max=1&wait=20s", b"") as answer:
+        receipts = json.dumps({"receipts": [item["receipt"] for item in json.load(answer)["items"]]}).encode()
+    urllib.request.urlopen(urllib.request.Request(f"{topic}/ack?group=slow", receipts, {"Content-Type": "application/json"})).close()
+
+
 def add_retention(run: Callable[[str], str], host: str) -> None:
     """Adds what came with format 19: a topic with large properties that has become compacted, and whose segment is deleted."""
     for topic in ("thinned", "filler"):
@@ -287,7 +298,7 @@ def pack(folder: Path, name: str) -> None:
 
 
 def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12 and 14 to 19, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12 and 14 to 20, keeps the administrator's password, and returns the session."""
     host = hosts[0]
     run = runner(program, host)
     run("cluster rebalance --shards 3 --yes")
@@ -325,6 +336,8 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         assert "all whole" in (verdict := run("archive verify")), verdict
     if number >= 18:
         add_scale(run, host)
+    if number >= 20:
+        add_awaited(run, host)
     if number >= 19:
         add_retention(run, host)
         run("topic create transacted --queues 1 --broker broker-b")
