@@ -388,7 +388,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties returns the background tasks that run while this node leads. Timers, pops and transactions check the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.store.StartLateGroups, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run}
+	return []func(context.Context) error{b.Clients.Run, b.store.StartLateGroups, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run, b.Missed.CountDamaged}
 }
 
 // tidy periodically samples the meters, and drops silent clients and other expired state, until ctx ends.

@@ -97,6 +97,9 @@ var (
 	errFailed     = errors.New("the shard has failed or is stopping")
 )
 
+// SkippedMessages counts the damaged messages that readers have passed since the start, once for each group.
+func (b *Broker) SkippedMessages() int64 { return b.store.Skips.Total.Load() }
+
 // Refusing reports whether the disk is fuller than disk-stop-use allows.
 func (b *Broker) Refusing() bool { return b.retention.DiskFull() }
 

@@ -47,6 +47,7 @@ var root = credential{user: "root", keyID: "the first"}
 // cluster is three nodes with two shards that require authentication.
 type cluster struct {
 	t         *testing.T
+	dir       string // has the data folders 0, 1 and 2
 	nodes     testcluster.Cluster
 	servers   []*server.Server
 	certified func(user string) *tls.Config
@@ -65,7 +66,7 @@ func startCluster(t *testing.T) *cluster {
 	dir := t.TempDir()
 	certificate, authority := filepath.Join(dir, "server.pem"), filepath.Join(dir, "clients.pem")
 	trusting, issue := testenv.ServerCertificate(t, certificate, time.Hour), testenv.ClientAuthority(t, authority)
-	w := &cluster{t: t, nodes: testcluster.Cluster{testcluster.NewNode(t), testcluster.NewNode(t), testcluster.NewNode(t)}}
+	w := &cluster{t: t, dir: dir, nodes: testcluster.Cluster{testcluster.NewNode(t), testcluster.NewNode(t), testcluster.NewNode(t)}}
 	w.certified = func(user string) *tls.Config { return issue(trusting, user, time.Hour) }
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})) // only the log says why a node has closed a connection
 	for i, n := range w.nodes {

@@ -243,6 +243,8 @@ func logFamilies() []family {
 			func(s *S) *stats.Counter { return &s.Dropped }),
 		shardCount(aboutLog, "metaq_log_unreadable_total", "Unreadable commands and message records that were skipped.",
 			func(s *S) *stats.Counter { return &s.Unreadable }),
+		{heading: aboutLog, name: "metaq_damaged_messages_skipped_total", help: "Messages that groups did not get because no replica had them intact.",
+			kind: counter, shard: true, value: func(s *scrape) float64 { return float64(s.broker.SkippedMessages()) }},
 		position("metaq_log_start_position_bytes", "First position that the log still has.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.Start()) }),
 		position("metaq_log_tail_position_bytes", "End of the log.",

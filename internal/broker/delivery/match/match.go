@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/isolation"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -29,6 +30,7 @@ const (
 
 // Scan describes the range of a queue to search, and the filter to apply.
 type Scan struct {
+	Group  string // that loses the damaged messages; empty if the reader names none
 	Queue  *queue.Queue
 	Filter filter.Filter
 	Offset message.QueueOffset // from here on
@@ -131,7 +133,8 @@ func (p *Picker) choose(q *Scan, found []queue.Entry, end message.QueueOffset, m
 		found, end = found[:before], min(end, q.End)
 	}
 	looked := 0
-	c := chosen{picker: p, wanted: q, found: found, maxBytes: maxBytes, left: p.tx.Config.MaxScanBytes, damaged: p.store.Shard.Log().Damaged() != nil}
+	c := chosen{picker: p, wanted: q, found: found, maxBytes: maxBytes, left: p.tx.Config.MaxScanBytes, damaged: p.store.Shard.Log().Damaged()}
+	damaged := c.wantedDamage()
 	if !q.needsRecords() {
 		looked = c.takeFirst(min(len(found), q.Max))
 	} else {
@@ -143,7 +146,13 @@ func (p *Picker) choose(q *Scan, found []queue.Entry, end message.QueueOffset, m
 	p.Entries = found[:c.n]
 	switch {
 	case looked > 0:
-		return found[looked-1].Offset + 1, nil // take has left it where it was
+		next = found[looked-1].Offset + 1 // take has left it where it was
+		for _, at := range damaged {
+			if at < next {
+				p.store.Skips.Passed(store.Reader{Group: q.Group, Topic: q.Queue.Topic(), Queue: q.Queue.ID()}, at)
+			}
+		}
+		return next, nil
 	case len(found) == 0: // there is nothing from the offset on, although the queue goes on
 		return max(q.Offset, end), nil
 	}
@@ -157,8 +166,8 @@ type chosen struct {
 	maxBytes int
 	found    []queue.Entry
 	n, bytes int
-	left     int  // bytes that may still be looked at
-	damaged  bool // parts of the log are damaged
+	left     int              // bytes that may still be looked at
+	damaged  []commitlog.Span // the lost parts of the log
 }
 
 // fits reports whether an entry fits into the answer. The first entry always fits.
@@ -168,7 +177,7 @@ func (c *chosen) fits(e *queue.Entry) bool {
 
 // takeFirst selects as many of the first n entries as fit into the answer, and returns how many it has examined.
 func (c *chosen) takeFirst(n int) (looked int) {
-	if !c.damaged && (n == 0 || c.found[0].Position >= c.wanted.Start) { // as a rule all stay where they are
+	if c.damaged == nil && (n == 0 || c.found[0].Position >= c.wanted.Start) { // as a rule all stay where they are
 		bytes, limit := 0, c.maxBytes
 		for found := c.found[:n]; looked < len(found) && found[looked].Size != 0 && bytes+int(found[looked].Size) <= limit; looked++ {
 			bytes += int(found[looked].Size)
@@ -185,7 +194,20 @@ func (c *chosen) takeFirst(n int) (looked int) {
 
 // lost reports whether the log has lost the message of an entry, or the message is aborted.
 func (c *chosen) lost(e *queue.Entry) bool {
-	return e.Size == 0 || e.Position < c.wanted.Start || c.damaged && c.picker.store.Shard.Log().IsDamagedRecord(e.Position)
+	return e.Size == 0 || e.Position < c.wanted.Start || commitlog.Touches(c.damaged, e.Position, 1)
+}
+
+// wantedDamage returns the offsets of the lost messages whose tags the filter accepts.
+func (c *chosen) wantedDamage() (offsets []message.QueueOffset) {
+	if c.damaged == nil {
+		return nil
+	}
+	for _, e := range c.found {
+		if e.Size > 0 && e.Position >= c.wanted.Start && c.wanted.Filter.MatchTag(e.Tag) && commitlog.Touches(c.damaged, e.Position, 1) {
+			offsets = append(offsets, e.Offset)
+		}
+	}
+	return offsets
 }
 
 // take selects an entry if it fits into the answer.

@@ -128,7 +128,8 @@ func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 			if c.inFlight == 0 {
 				at = p.store.Offsets.Of(r.Group, d.Name).At(id)
 			}
-			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split, scan: match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals}}
+			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split}
+			look.scan = match.Scan{Group: q.group.Name, Queue: from, Filter: q.filter, Rivals: q.rivals}
 			start, err := p.popStart(&q, kind, from, at)
 			if err != nil {
 				look.needsFirstOffset = at == offset.None

@@ -176,8 +176,11 @@ func (s *Service) backOff(ctx context.Context, e *pop.Ended, err error) error {
 	return nil
 }
 
-// logDamaged logs that a group loses a message because its record is damaged.
+// logDamaged logs and counts that a group loses a message because its record is damaged.
 func (s *Service) logDamaged(e *pop.Ended, err error) {
+	if w, ok := s.store.Window(e.Topic, e.Queue); ok {
+		s.store.Skips.GivenUp(store.Reader{Group: e.Group, Topic: w.Queue.Topic(), Queue: e.Queue})
+	}
 	s.store.Log.Error("a message that a group had not consumed is damaged, and given up", "group", e.Group, "topic", e.Topic, "queue", e.Queue,
 		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.DoctorCommand)
 }

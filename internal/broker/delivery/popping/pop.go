@@ -400,7 +400,7 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 
 // scanFrom leaves out what retention has given up: its segment may be gone already, and then no lease could keep the record.
 func (p *Pass) scanFrom(q *attempt, from *queue.Queue, start message.QueueOffset, limit int) match.Scan {
-	scan := match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, End: q.end, Max: limit}
+	scan := match.Scan{Group: q.group.Name, Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, End: q.end, Max: limit}
 	if !from.Archived() {
 		scan.Start = from.Topic().Start()
 	}

@@ -186,6 +186,7 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, plan *commitPlan, i i
 	case to.Offset > at:
 		p.tx.ForwardStated(o.group, o.topic, to, stated)
 		p.gets.Committed(o.topic, o.group, o.queue, to.Offset)
+		p.store.Skips.Committed(store.Reader{Group: o.group, Topic: q.Topic(), Queue: o.queue}, at, to.Offset)
 		if at != offset.None { // a first commit does not say where its consumer began
 			p.gets.CountCommitted(o.topic, o.group, int64(max(to.Offset-max(at, q.Min()), 0)))
 		}

@@ -185,7 +185,7 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 	if r.Groupless {
 		return nil
 	}
-	q.reader = p.guard.Load().find(q.key(), r.Client)
+	q.Group, q.reader = q.group.Name, p.guard.Load().find(q.key(), r.Client)
 	var err error
 	if q.Filter, q.stale, err = p.subscription(r, q.group); err != nil {
 		return err

@@ -73,6 +73,7 @@ type Store struct {
 	Gates        readgate.Set
 	Limiter      func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
 	Denials      admission.Denials
+	Skips        *Skips
 	Refusing     atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 	// RefusingRetained is the same for the topics that have a share in retained-max-use.
 	RefusingRetained atomic.Pointer[refusal.Error]
@@ -96,7 +97,7 @@ type Store struct {
 func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s := &Store{
 		Topics: topic.New(), Groups: group.New(), Queues: o.Queues, Offsets: o.Offsets, Records: record.New(), Archive: cmp.Or(o.Archive, archive.New()),
-		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, Budget: o.Budget, opts: o,
+		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, Budget: o.Budget, Skips: newSkips(), opts: o,
 	}
 	if s.Queues == nil {
 		s.Queues = queue.New(o.IndexMemory)

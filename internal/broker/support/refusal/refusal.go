@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -168,6 +169,8 @@ func Of(err error) *Error {
 		return &Error{Reason: Unavailable, Detail: Stopping, Text: "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):
 		return &Error{Reason: Unavailable, Detail: NoLeader, Text: Follower + ": " + err.Error()}
+	case errors.Is(err, commitlog.ErrRepairing):
+		return &Error{Reason: Unavailable, Text: err.Error() + "; nothing is skipped: try again, and if this lasts, start the nodes that `metaq cluster status` shows as down"}
 	case errors.Is(err, shard.ErrOlderMember):
 		return &Error{Reason: Unavailable, Text: err.Error()}
 	case errors.Is(err, shard.ErrTooLarge):
