@@ -144,7 +144,8 @@ func (r *round) examine(ctx context.Context, row subgroup, g *gap, until message
 		}
 		w.Queue.HideAborted(found)
 		for _, e := range found {
-			if next = e.Offset + 1; e.Offset >= until {
+			next = e.Offset + 1
+			if e.Offset >= until {
 				break
 			}
 			missed, err := r.isMissed(e, &own, rivals)
