@@ -291,8 +291,12 @@ func unpackFolders(t *testing.T, name string, format int) (g group) {
 		if format >= 14 {
 			n.withKafka()
 		}
-		if format >= 16 {
+		switch {
+		case format < 16:
+		case len(g) == 0:
 			n.useArchiveOf(t, name)
+		default: // any leader may upload a further object
+			n.server.Args = append(n.server.Args, "--set=archive="+g[0].path("archive"))
 		}
 		if format >= 19 {
 			n.withAMQP()
