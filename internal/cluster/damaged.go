@@ -68,7 +68,8 @@ func (n *Node) surveyReplicas(ctx context.Context, name string) (others []*state
 		if err != nil && !errors.Is(err, errStarting) || s.Process == n.process {
 			continue
 		}
-		if s.Self.Address = s.address; err == nil {
+		s.Self.Address = s.address
+		if err == nil {
 			n.learn(s.Self, s.Known)
 		}
 		if s.Shards[name].Fork != n.ShardRecord(name).Fork {

@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/cluster/health"
-	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
@@ -24,10 +23,13 @@ func init() {
 	register(feature{name: "damage in use", traits: Exclusive | Retires, prepare: isUpgraded, change: damageRunningNode})
 }
 
+// selfRepairFormat is the data format of the first release that repairs itself.
+const selfRepairFormat = 20
+
 // isUpgraded reports whether no node runs the last release, which needs an operator.
 func isUpgraded(a *actor) bool {
 	status, known := a.awaitStatus()
-	return known && !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return n.Format < daemon.FormatVersion })
+	return known && !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return n.Format < selfRepairFormat })
 }
 
 func damageStoppedNode(a *actor) {
@@ -56,12 +58,12 @@ func (a *actor) damage(strike func(node string)) {
 // A harm changes a file, and says how.
 type harm func(disk vfs.FS, name string) (report string, err error)
 
-// damageFiles harms a file, which is a segment of a log in half of the calls, and sometimes further files of the same replica.
+// damageFiles harms a file, which is a segment of a log in two of three calls, and sometimes further files of the same replica.
 func (a *actor) damageFiles(node string, harms ...harm) {
 	disk, folder := a.cluster.Folder(node)
 	files := must(listFiles(disk, folder))
-	candidates := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return path.Base(path.Dir(name)) != "log" })
-	if len(candidates) == 0 || a.oneIn(2) {
+	candidates := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return !strings.Contains(path.Base(name), ".log") })
+	if len(candidates) == 0 || a.oneIn(3) {
 		candidates = files
 	}
 	if len(candidates) == 0 { // its disk has just been replaced
@@ -94,7 +96,8 @@ func (a *actor) overwrite(disk vfs.FS, name string) (report string, err error) {
 	}
 	size := min(1+a.below(1<<a.below(bits.Len(uint(len(content)))+2)), len(content))
 	at, changed := a.below(len(content)-size+1), make([]byte, size)
-	if report = "zeros"; !a.oneIn(3) {
+	report = "zeros"
+	if !a.oneIn(3) {
 		report = "noise"
 		for i := range changed {
 			changed[i] = content[at+i] ^ byte(1+a.below(255))
@@ -159,7 +162,7 @@ func verifyLogs(disk vfs.FS, folder string) error {
 	return err
 }
 
-// listFiles leaves out what is no replica and has no second copy: the spool, the file node, and replicas that were set aside.
+// listFiles leaves out empty files, replicas that were set aside, and what has no second copy: the spool and the file node.
 func listFiles(disk vfs.FS, folder string) (files []string, err error) {
 	names, err := disk.List(folder)
 	for _, name := range slices.Sorted(slices.Values(names)) {
@@ -168,7 +171,8 @@ func listFiles(disk vfs.FS, folder string) (files []string, err error) {
 		switch {
 		case failed != nil:
 			err = failed
-		case name == "node" || name == daemon.SpoolFolder || strings.HasPrefix(name, "node+former"):
+		case name == "node" || name == "node+spool" || strings.HasPrefix(name, "node+former"):
+		case !info.IsDir() && info.Size() == 0:
 		case !info.IsDir():
 			files = append(files, full)
 		case !strings.Contains(name, "+") || strings.HasPrefix(name, "node+"):

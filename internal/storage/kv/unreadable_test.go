@@ -41,7 +41,8 @@ func TestATableThatIsCutOrUnreadableWhileInUse(t *testing.T) {
 			require.Error(t, s.Get([]byte("key"), func([]byte) error { return nil }))
 			failing.Store(false)
 			require.NoError(t, s.Close())
-			if s, err = Open(fs, "views", nil); c.damaged {
+			s, err = Open(fs, "views", nil)
+			if c.damaged {
 				require.ErrorIs(t, err, ErrDamaged)
 			} else {
 				require.NoError(t, err)

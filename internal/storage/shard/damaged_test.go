@@ -188,7 +188,8 @@ func TestViewsThatHaveLostTheirKeptRecordsAreRebuilt(t *testing.T) {
 		b := &shard.Batch{}
 		require.True(t, leader.add(b, "T", 0, "precious"+strings.Repeat("x", 1000)))
 		leader.submit(b)
-		if w.drain(); i == 0 {
+		w.drain()
+		if i == 0 {
 			at = entry.Location{Position: b.Position(0), Size: b.Msgs[0].Size}
 		}
 	}
