@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/base/pagecache"
+	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -36,6 +37,8 @@ type Options struct {
 	Alone bool
 	// KnownSize says that the log was written with SegmentBytes, so that a shorter file has been cut.
 	KnownSize bool
+	// KnownSynced is a position before which the log has been synced. Recovery takes no bad frame there for a torn write, if entries follow.
+	KnownSynced message.Position
 	// PlainRing takes the portable ring (two copies at its seam) where a ring mapped twice would be available. The bytes are the same.
 	PlainRing bool
 	// Cache bounds what old readers and large records take of the page cache. No bound when nil.

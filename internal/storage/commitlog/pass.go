@@ -137,11 +137,11 @@ func (r *recovery) evidence(s *segment, off int64) error {
 			continue
 		}
 		r.CutFrames++
-		if f.synced() > r.bad {
+		if synced := max(f.synced(), r.log.opts.KnownSynced); synced > r.bad {
 			where, _ := r.log.find(r.bad)
 			return &CorruptError{File: where.path, Position: r.bad, Why: fmt.Sprintf(
-				"%s; but the frame at position %d (entry %d) was written after everything below position %d had been synced",
-				r.Why, f.Position, f.Index, f.synced())}
+				"%s; but the frame at position %d (entry %d) follows, and everything below position %d had been synced",
+				r.Why, f.Position, f.Index, synced)}
 		}
 	}
 }

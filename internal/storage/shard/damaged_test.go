@@ -211,3 +211,33 @@ func TestViewsThatHaveLostTheirKeptRecordsAreRebuilt(t *testing.T) {
 	require.NoError(t, still(r, at))
 	require.NoError(t, r.Close())
 }
+
+// With async durability, no entry says that an earlier one was synced. A start took the damage for a torn write, and cut the log there.
+func TestAReplicaCutsOffNoEntriesBehindDamageThatWasSynced(t *testing.T) {
+	w := newWorld(1)
+	w.cluster, w.durability = &simCluster{w: w}, shard.Async
+	for _, id := range w.ids() {
+		require.NoError(t, w.start(w.nodes[id]))
+		t.Cleanup(func() { w.nodes[id].r.Close() })
+	}
+	w.found()
+	leader, follower := w.nodes[1].r, w.nodes[2]
+	leader.command(t, putTopic("T", 1))
+	for range 5 {
+		leader.begin()
+		w.drain()
+		leader.Tick()
+		w.drain()
+		require.NoError(t, follower.r.Log().Sync())
+		follower.r.Tick()
+	}
+	fs := crashed(t, follower.fs)
+	segment := segmentPaths(t, fs)[0]
+	damaged := append(make([]byte, 100), readAll(t, fs, segment)[100:]...)
+	writeAll(t, fs, segment, slices.Clone(damaged))
+	set := secondOfThree(w, fs)
+	set.durability = shard.Async
+	_, err := set.open()
+	require.ErrorIs(t, err, shard.ErrNeedsSnapshot)
+	require.Equal(t, damaged, readAll(t, fs, segment))
+}

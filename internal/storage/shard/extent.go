@@ -21,7 +21,7 @@ import (
 const (
 	extentName = "extent"
 	// The offsets of the numbers in the file. Each is followed by its checksum.
-	atStart, atKeeps, atEnd = 0, 256, 512
+	atStart, atKeeps, atEnd, atSynced = 0, 256, 512, 524
 )
 
 // extent is the open file. Its zero value records nothing.
@@ -50,6 +50,15 @@ func (s *Shard) recorded(at int64) (pos message.Position, ok bool) {
 		return 0, false
 	}
 	return pos, true
+}
+
+// knownSynced is the [commitlog.Options.KnownSynced] of a replica. A single server keeps the entries behind damage by itself.
+func (s *Shard) knownSynced() message.Position {
+	if s.alone() {
+		return 0
+	}
+	synced, _ := s.recorded(atSynced)
+	return synced
 }
 
 // checkStart returns an error if the log lacks segments that retention has not deleted. The views must agree, because a release that does
@@ -141,7 +150,7 @@ func (s *Shard) recordStart(start message.Position) {
 func (s *Shard) recordApplied(end message.Position) {
 	if e := &s.extent; int64(end) > e.end.Load() {
 		e.end.Store(int64(end))
-		_, _ = e.file.WriteAt(encodeNumber(end), atEnd) // the next entry repeats the attempt
+		_, _ = e.file.WriteAt(append(encodeNumber(end), encodeNumber(min(end, s.log.Synced()))...), atEnd) // the next entry repeats the attempt
 	}
 }
 

@@ -167,7 +167,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	}
 	s.log, err = commitlog.Open(commitlog.Options{
 		FS: fs, Dir: fs.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes,
-		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), KnownSize: o.Established, Cache: o.Cache, Pacer: o.Pacer, Log: o.Log,
+		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), KnownSize: o.Established, KnownSynced: s.knownSynced(), Cache: o.Cache, Pacer: o.Pacer, Log: o.Log,
 	})
 	if err != nil {
 		return rec, err
