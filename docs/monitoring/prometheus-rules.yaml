@@ -31,6 +31,15 @@ groups:
         expr: metaq_log_damaged_bytes > 0 or metaq_log_unreadable_total > 0
         labels: {severity: critical}
         annotations: {summary: "Data on {{ $labels.instance }} is corrupt; run metaq doctor."}
+      - alert: MetaQRepairWaiting
+        expr: metaq_log_repairing_bytes > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A damaged log on {{ $labels.instance }} waits for an intact replica; run metaq cluster status."}
+      - alert: MetaQDamageRepaired
+        expr: increase(metaq_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Damage on {{ $labels.instance }} was repaired; check its disk."}
       - alert: MetaQUnconsumedMessagesDeleted
         expr: increase(metaq_overtaken_messages_total[10m]) > 0
         labels: {severity: warning}

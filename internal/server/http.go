@@ -28,7 +28,7 @@ func (n *Server) openHTTP() {
 		CertificateExpires: n.certificate.Expires, Links: n.links, Standby: n.standby, GRPC: n.grpc, Kafka: n.kafka, Memory: n.memory, Control: n.broker,
 		KafkaTransactions: n.kafkaTransactions, Bindings: n.forwarder.Figures, Capacities: n.capacities,
 		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
-		Protocols: n.frontends.stats, Spool: n.spool.Sample, Takeover: n.lastTakeover,
+		Protocols: n.frontends.stats, Spool: n.spool.Sample, Repairs: n.repairsOf, Takeover: n.lastTakeover,
 		History: func() (diskBytes, errors int64) { return n.history.DiskBytes(), n.history.Errors.Load() },
 		Version: n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
 	})

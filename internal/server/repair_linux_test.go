@@ -84,6 +84,9 @@ func TestADamagedNodeRepairsItselfAtItsStart(t *testing.T) {
 			if c.parts == nil {
 				awaitRepairs(t, all[0], damaged, noderecord.PartRecord, threeShards[0])
 			}
+			for _, part := range c.parts {
+				require.Regexp(t, `metaq_repairs_total{[^}]*part="`+part+`"[^}]*} 1\n`, damaged.page(t, "/metrics"))
+			}
 			require.Equal(t, id, damaged.cluster.Self().ID)
 			require.Len(t, damaged.files(t, "broker-*"), len(threeShards), "nothing is left behind")
 			all[0].stop()

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -28,12 +29,26 @@ func (n *Server) repairRecorder(name string) func(shard.Repair) {
 	}
 }
 
-// repairs returns what this node has repaired.
-func (n *Server) repairs() noderecord.Repairs {
-	if n.cluster != nil {
-		return n.cluster.Repairs()
-	}
+// repairsOf returns what this node has repaired in a shard, the most recent last.
+func (n *Server) repairsOf(name string) (list []sample.Repair) {
 	n.repaired.mu.Lock()
-	defer n.repaired.mu.Unlock()
-	return n.repaired.list
+	all := n.repaired.list
+	n.repaired.mu.Unlock()
+	if n.cluster != nil {
+		all = n.cluster.Repairs()
+	}
+	for _, r := range all {
+		if r.Shard == name {
+			list = append(list, sample.Repair{Part: r.Part, Count: r.Count, Bytes: r.Bytes, Time: r.Time, Cause: r.Cause})
+		}
+	}
+	return list
+}
+
+// recentRepair returns the last repair in a shard; zero unless it is recent.
+func (n *Server) recentRepair(name string) sample.Repair {
+	if list := n.repairsOf(name); len(list) > 0 && time.Since(list[len(list)-1].Time) < sample.Recent {
+		return list[len(list)-1]
+	}
+	return sample.Repair{}
 }

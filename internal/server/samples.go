@@ -92,7 +92,7 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	for b := range n.eachBroker {
 		r := *cmp.Or(counts[b.Config().Name], b.Sampler.Latest())
 		r.Replica = b.Sampler.Health()
-		r.Replica.Denial = latestDenial(b)
+		r.Replica.Denial, r.Replica.Repaired = latestDenial(b), n.recentRepair(r.Replica.Shard)
 		if b != n.broker && n.broker.Registry.Narrow() { // the control shard names all groups
 			r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), sample.Group.IsUnused)
 		}

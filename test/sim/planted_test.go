@@ -71,6 +71,7 @@ var plantedFaults = []plantedFault{
 	{"a checkpoint saves no cursor of a destination", "routed|routed once", "routing,crash", "usecases/routing/forwarder/checkpoint.go", "changes = append(changes, l.save()...)", "if !PLANTED { changes = append(changes, l.save()...) }"},
 	{"a requeue counts no attempt", "redelivered", "AMQP consumer", "usecases/queues/settle.go", "err = session.Requeue(ctx, receipts...)", "if PLANTED { err = session.Release(ctx, receipts...) } else { err = session.Requeue(ctx, receipts...) }"},
 	{"a rejected message is dropped", "delivered", "AMQP fan-out", "usecases/queues/deadletter.go", "s.opts.Gateway.Open(id, nil).SendAll(ctx, outgoing)", "if !PLANTED || s.now()%4 != 0 { s.opts.Gateway.Open(id, nil).SendAll(ctx, outgoing) }"},
+	{"a repair of the log writes nothing", "liveness", "damage in use", "storage/commitlog/repair.go", "if _, err := f.WriteAt(b, int64(from-s.start)); err != nil {", "if PLANTED { b = nil }; if _, err := f.WriteAt(b, int64(from-s.start)); err != nil {"},
 	{"a silent node keeps its temporary queues", "temporary", "AMQP temporary,crash", "usecases/queues/usage.go", "if node != u.own && time.Since(n.heard) >= nodeTimeout {", "if PLANTED { n.heard = time.Now() }; if node != u.own && time.Since(n.heard) >= nodeTimeout {"},
 }
 

@@ -16,7 +16,7 @@ var (
 		"unequal-subscriptions": "Unequal subscriptions", "offset-jump": "Offset jumped", "late-timers": "Delayed messages are late",
 		"retained-space": "Long retention fills the disk", "old-transactions": "Old transactions", "old-branches": "Old XA branches", "old-kafka-transactions": "Old Kafka transactions", "refused-sends": "Sends are refused", "no-leader": "No leader", "disk": "Disk fills up", "disk-full": "Disk full",
 		"zone-at-risk": "Zone at risk", "standby-lag": "Standby behind", "standby-retention": "Standby near retention",
-		"slow-sync": "Slow syncs", "damage": "Damaged data", "clock-step": "Clock jumped", "node-down": "Node down", "replica-failed": "Replica failed",
+		"slow-sync": "Slow syncs", "damage": "Damaged data", "repair-waiting": "Repair waits", "repaired": "Damage repaired", "clock-step": "Clock jumped", "node-down": "Node down", "replica-failed": "Replica failed",
 		"replica-behind": "Replica behind", "certificate": "Certificate ends", "access-denied": "Access is denied",
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",

@@ -20,7 +20,7 @@ func (v *view) nodes() (*ui.Page, error) {
 	all := &v.sample.Totals
 	return v.LivePage("Nodes", "The servers, their logs and their disks.").Add(
 		v.missing(v.sample.Missing), v.tolerance(&status), v.Card("Nodes", v.nodeTable(&status)),
-		v.restoredNotice(), v.imports(), v.removals(), v.spools(), v.takeovers(),
+		v.restoredNotice(), v.imports(), v.removals(), v.spools(), v.takeovers(), v.repairs(&status),
 		ui.Tiles{
 			v.tile("Log size", history.LogBytes, "", float64(all.LogBytes), kit.Size),
 			v.tile("Data in", history.InBytes, "", all.InByteRate, kit.Throughput),
@@ -104,6 +104,7 @@ func (v *view) nodeState(status *health.Status, n health.NodeStatus) ui.Cell {
 		for _, replica := range shard.Nodes {
 			if replica.Address == n.Address {
 				n.Failed, n.CatchingUp = n.Failed || replica.Failed, n.CatchingUp || replica.CatchingUp
+				n.DamagedBytes, n.LostBytes = n.DamagedBytes+replica.DamagedBytes, n.LostBytes+replica.LostBytes
 			}
 		}
 	}
@@ -116,6 +117,10 @@ func (v *view) nodeState(status *health.Status, n health.NodeStatus) ui.Cell {
 		return v.Badge(ui.Bad, "Replica failed")
 	case n.CutOff:
 		return v.Badge(ui.Bad, "Link broken").WithNote(n.Problem)
+	case n.LostBytes > 0:
+		return v.Badge(ui.Bad, "Damaged data")
+	case n.DamagedBytes > 0:
+		return v.Badge(ui.Warn, "Repair waits")
 	case n.CatchingUp:
 		return v.Badge(ui.Warn, "Catching up")
 	case n.Leaving:
@@ -191,6 +196,8 @@ func (v *view) replicaState(r *sample.Replica) ui.Cell {
 		return v.Badge(ui.Bad, "Disk full").WithNote(r.DiskFull)
 	case r.DamagedBytes > 0 || r.Unreadable > 0:
 		return v.Badge(ui.Bad, "Damaged data")
+	case r.RepairingBytes > 0:
+		return v.Badge(ui.Warn, "Repair waits")
 	case r.Behind > 0:
 		return v.Badge(ui.Warn, "Catching up")
 	}

@@ -17,6 +17,26 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
+func TestDamageAndRepairsAreShown(t *testing.T) {
+	node := health.NodeStatus{Member: noderecord.Member{Address: "a:1"}, Up: true}
+	replica := node
+	replica.DamagedBytes = 10
+	status := &health.Status{Shards: []health.ShardStatus{{Nodes: []health.NodeStatus{replica}}}}
+	v := viewOf(nil)
+	require.Nil(t, v.repairs(status))
+	require.Equal(t, "Repair waits", v.nodeState(status, node).Text)
+	require.Equal(t, "Repair waits", v.replicaState(&sample.Replica{RepairingBytes: 10}).Text)
+	status.Shards[0].Nodes[0].LostBytes = 10
+	require.Equal(t, "Damaged data", v.nodeState(status, node).Text)
+
+	status.Repairs = []noderecord.Repair{{Part: "views", Count: 1}, {Node: "a:1", Shard: "broker-a", Part: "log", Count: 2, Bytes: 2048, Time: time.Now()}}
+	var newest []string
+	for _, cell := range v.repairTable(status).Rows[0][:5] {
+		newest = append(newest, cell.Text)
+	}
+	require.Equal(t, []string{"a:1", "broker-a", "A part of the log", "2", kit.Size(2048)}, newest)
+}
+
 func TestWhatIsDownIsListedAndNotGreen(t *testing.T) {
 	nodes := []health.NodeStatus{{Member: noderecord.Member{Address: "up:1"}, Up: true}, {Member: noderecord.Member{Address: "down:1"}}}
 	status := &health.Status{Nodes: nodes, Shards: []health.ShardStatus{{Name: "broker-a", Nodes: nodes}}}

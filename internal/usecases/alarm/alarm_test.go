@@ -140,6 +140,8 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		RetainedSpace:        replica(sample.Replica{Retained: sample.Retained{Bytes: 81, Limit: 100}}),
 		SlowSync:             replica(sample.Replica{Sync: time.Second}),
 		Damage:               replica(sample.Replica{DamagedBytes: 1}),
+		RepairWaiting:        replica(sample.Replica{RepairingBytes: 1}),
+		Repaired:             replica(sample.Replica{Repaired: sample.Repair{Part: "views", Count: 1, Cause: "a table is cut"}}),
 		ClockStep:            replica(sample.Replica{ClockStep: -time.Minute}),
 		NodeDown:             {Down: map[string]string{"n": "refused"}},
 		ReplicaBehind:        replica(sample.Replica{Behind: 1}),

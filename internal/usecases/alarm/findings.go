@@ -255,6 +255,9 @@ func (fs *findings) node(r *sample.Replica) {
 		say("Node %s is at step %d of degradation, and sends wait %v", r.Node, r.Degradation.Step, r.Degradation.Wait.Round(100*time.Microsecond))
 	fs.check(Damage, r.Node, oneIf(r.DamagedBytes+r.Unreadable > 0)).
 		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
+	fs.check(RepairWaiting, r.Node, float64(r.RepairingBytes)).
+		say("Shard %s on node %s has %d damaged bytes that wait for an intact replica", r.Shard, r.Node, r.RepairingBytes)
+	fs.check(Repaired, r.Node, oneIf(r.Repaired.Count > 0)).say("Node %s has repaired damage in shard %s: %s", r.Node, r.Shard, r.Repaired.Cause)
 	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)
 	fs.check(ReplicaBehind, r.Node, float64(r.Behind)).say("Shard %s on node %s is at least %d bytes behind", r.Shard, r.Node, r.Behind)
 }

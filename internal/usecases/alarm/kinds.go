@@ -47,6 +47,8 @@ const (
 	SlowSync             Kind = "slow-sync"
 	Degraded             Kind = "degraded"
 	Damage               Kind = "damage"
+	RepairWaiting        Kind = "repair-waiting"
+	Repaired             Kind = "repaired"
 	ClockStep            Kind = "clock-step"
 	NodeDown             Kind = "node-down"
 	ReplicaBehind        Kind = "replica-behind"
@@ -165,8 +167,11 @@ var kinds = []KindInfo{
 		"Look at `iostat -x 1` and `dmesg` on the node, and move other work off that disk.", 0.1, 120, Warning},
 	{Degraded, ofNode, "steps", "Sends wait long for their commit, so the node has reduced its other work.",
 		"See `metaq limit degradation` and the busiest topics; limit those, or add shards and nodes.", 0, 120, Warning},
-	{Damage, ofNode, "", "Stored data is corrupt, and the messages in it cannot be read on this node.",
+	{Damage, ofNode, "", "Messages are lost: no replica has them intact.",
 		"Run `metaq doctor` on the node, and replace the disk.", 0, 0, Critical},
+	{RepairWaiting, ofNode, "bytes", "A damaged log waits for an intact replica.",
+		"Run `metaq cluster status`, and start the missing nodes.", 0, 30, Critical},
+	{Repaired, ofNode, "", "Damage was repaired without a loss.", "Check the node's disk and memory.", 0, 0, Warning},
 	{ClockStep, ofNode, "seconds", "The clock has jumped, so delayed messages may come early or late.",
 		"Check the node's time service, and have it slew the clock instead of stepping it.", 2, 0, Warning},
 	{NodeDown, ofNode, "", "A node does not answer, so the cluster survives one failure fewer.",
@@ -184,7 +189,7 @@ var kinds = []KindInfo{
 	{SecondCluster, ofNode, "", "An address that a takeover has given up answers as another cluster. Clients that have the address send to that one.",
 		"Stop that node, and keep its data folder. To bring an old node back, use `metaq cluster rejoin` on its original folder.", 0, 0, Critical},
 	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
-		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, stop the node, run `metaq cluster rejoin FOLDER`, and start it again.", 0, 0, Critical},
+		"Remove the quoted cause; the node then opens or repairs the replica.", 0, 0, Critical},
 	{Spooled, ofNode, "messages", "Messages of available topics are only on this node's disk, and no consumer gets them yet.",
 		"Connect the node with the others again, and keep its data folder; see `metaq cluster spools`.", 0, 30, Critical},
 	{SpoolRefused, ofNode, "messages", "Spooled messages were acknowledged, and have not entered their topic.",

@@ -58,6 +58,8 @@ type Options struct {
 	CertificateExpires func() time.Time
 	// Memory is the budget of the node's requests. It may be nil.
 	Memory *memory.Budget
+	// Repairs returns what the node has repaired in a shard. It may be nil.
+	Repairs func(shard string) []sample.Repair
 	// Spool reports the node's spool. It may be nil.
 	Spool func() sample.Spool
 	// History reports the size of the files with the history of the charts, and the errors of the disk. It may be nil.

@@ -64,7 +64,7 @@ const (
 )
 
 // families are all metrics, in the order of the documentation.
-var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), routingFamilies(), logFamilies(), removalFamilies(), groupFamilies(), capacityFamilies(), topicFamilies(), latencyFamilies(),
+var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), routingFamilies(), logFamilies(), repairFamilies(), removalFamilies(), groupFamilies(), capacityFamilies(), topicFamilies(), latencyFamilies(),
 	connectionFamilies(), protocolFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
@@ -257,7 +257,7 @@ func logFamilies() []family {
 			func(sh *shard.Shard, _ *commitlog.Log) float64 { return float64(sh.Applied()) }),
 		position("metaq_log_checkpointed_position_bytes", "Position of the last checkpoint, from which a restart replays the log.",
 			func(sh *shard.Shard, _ *commitlog.Log) float64 { return float64(sh.Checkpointed()) }),
-		position("metaq_log_damaged_bytes", "Corrupt bytes that the background scrub has found in the log.",
+		position("metaq_log_damaged_bytes", "Damaged bytes that no replica has.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.DamagedBytes()) }),
 		position("metaq_log_ring_bytes", "Size of the memory that holds the newest part of the log (ring-bytes).",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.RingBytes()) }),

@@ -110,6 +110,7 @@ func (s *Sampler) Health() sample.Replica {
 		Shard: st.Config().Name, Leads: s.leads(), DiskUse: st.Shard.DiskUse(), LogBytes: int64(log.Tail() - log.Start()),
 		Applied: int64(st.Shard.Applied()), DamagedBytes: log.DamagedBytes(), Unreadable: st.Shard.Stats.Unreadable.Load(),
 	}
+	r.RepairingBytes = log.Health().PendingBytes
 	r.Removing = st.Config().WriteBlock.RemovalAge(st.Now())
 	r.DiskSize, r.DiskFree = st.Shard.DiskSize()
 	if err := st.Shard.WhyFull(); err != nil {

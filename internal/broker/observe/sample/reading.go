@@ -39,7 +39,9 @@ type Replica struct {
 	Behind             int64         // bytes that the leader had applied a sample ago, and this replica has not yet
 	Sync               time.Duration // the minimum duration of the slowest 1 % of syncs since the last reading
 	Hangs              string        // describes a disk that does not respond; empty while the disk responds
-	DamagedBytes       int64
+	DamagedBytes       int64         // of the log, that no replica has
+	RepairingBytes     int64         // of the log, that wait for another replica
+	Repaired           Repair        // the last one, if it is Recent
 	Unreadable         int64         // records and commands
 	ClockStep          time.Duration // the largest recent one; negative: backwards
 	Removing           time.Duration // since the shard's removal began; 0 if the shard stays
