@@ -8,32 +8,57 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
+// atLeader repeats a request while the lead of a partition moves, as it does to the preferred nodes of a new cluster.
+func (r *rig) atLeader(topic string, partition int, request func(conn) code.Code) {
+	var result code.Code
+	testcluster.Until(r.t, func() error {
+		c, _ := r.leader(topic, partition)
+		defer c.Close()
+		if result = request(c); result == code.NotLeaderOrFollower {
+			return result
+		}
+		return nil
+	})
+	require.Zero(r.t, result)
+}
+
 // flood sends 3 small records to each partition of a topic, and then 100 of 10,000 bytes to the first three.
 func (r *rig) flood(topic string, partitions int) {
+	send := func(partition int, sequence int32, values ...string) {
+		r.atLeader(topic, partition, func(c conn) code.Code {
+			_, result := c.produce(topic, int32(partition), numbered(0, sequence, values...))
+			return result
+		})
+	}
 	for p := range partitions {
-		c, _ := r.leader(topic, p)
-		c.send(topic, int32(p), kafkatest.Values("a", "b", "c"))
+		send(p, 0, "a", "b", "c")
 	}
 	for p := range 3 {
-		c, _ := r.leader(topic, p)
-		for range 100 {
-			c.send(topic, int32(p), kafkatest.Values(strings.Repeat("x", 10_000)))
+		for i := range int32(100) {
+			send(p, 3+i, strings.Repeat("x", 10_000))
 		}
 	}
 }
 
 // requireLeft waits until each flooded partition has so many records, and checks that the others have all of theirs.
 func (r *rig) requireLeft(topic string, partitions int, flooded int64) {
+	fetch := func(partition int, offset int64) (f fetched) {
+		r.atLeader(topic, partition, func(c conn) code.Code {
+			f = c.fetch(topic, int32(partition), offset)
+			return code.Code(f.ErrorCode)
+		})
+		return f
+	}
 	for p := range partitions {
-		c, _ := r.leader(topic, p)
 		if p < 3 {
-			untilEqual(r.t, flooded, func() int64 { return 103 - c.fetch(topic, int32(p), 103).LogStartOffset })
+			untilEqual(r.t, flooded, func() int64 { return 103 - fetch(p, 102).LogStartOffset })
 		} else {
-			require.Equal(r.t, []string{"a", "b", "c"}, c.fetch(topic, int32(p), 0).values(), "partition %d", p)
+			require.Equal(r.t, []string{"a", "b", "c"}, fetch(p, 0).values(), "partition %d", p)
 		}
 	}
 }
