@@ -102,7 +102,7 @@ func (p *preparer) distance() message.Position {
 	if p.typical > prewriteWorth || p.claimed-p.began < prewriteFrom {
 		return 0
 	}
-	return min(prewriteAhead, max(leastAhead, p.claimed-p.began))
+	return min(prewriteAhead, max(leastAhead, p.claimed-p.began), message.Position(p.log.largestStep()/2))
 }
 
 // wantsNext reports whether it is time to make the next segment. REQUIRES: mu held.
@@ -331,7 +331,8 @@ func (p *preparer) close() error {
 // makeSegment makes the file of a segment, with its first blocks, its size and its name on the disk.
 func (l *Log) makeSegment(start message.Position) (*segment, error) {
 	s := newSegment(l.opts.FS, l.opts.Dir, start, l.opts.SegmentBytes)
-	if err := l.checkFreeSpace(s.path, min(InitialBytes, s.size)); err != nil {
+	first := l.firstStep()
+	if err := l.checkFreeSpace(s.path, min(first, s.size)); err != nil {
 		return nil, err
 	}
 	f, err := s.fs.Create(s.path, vfs.WriteCategoryUnspecified) // fresh: whatever had this name is gone
@@ -345,7 +346,7 @@ func (l *Log) makeSegment(start message.Position) (*segment, error) {
 		return nil, &FailedError{Path: s.path, Op: "close", Err: err}
 	}
 	if err = s.openForWriting(); err == nil {
-		err = s.allocate()
+		err = s.allocate(first)
 	}
 	if err != nil {
 		_ = s.release()         // nothing was written

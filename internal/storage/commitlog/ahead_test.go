@@ -178,7 +178,8 @@ func (s *segment) readFor(_ *testing.T, off int64, n int) ([]byte, error) {
 
 func TestZerosJumpAheadWhenTheTailHasOvertaken(t *testing.T) {
 	fs := vfs.NewMem()
-	p := &preparer{active: newSegment(fs, "log", 0, 1<<30), claimed: 20*pageBytes + 1, began: -prewriteFrom}
+	p := &preparer{log: new(Log), active: newSegment(fs, "log", 0, 1<<30), claimed: 20*pageBytes + 1, began: -prewriteFrom}
+	p.log.lastFree.Store(1 << 40)
 	p.active.allocated.Store(22 * pageBytes)
 	_, _, n := p.nextZeros()
 	require.EqualValues(t, pageBytes, n, "only into allocated blocks")

@@ -264,7 +264,7 @@ func (r *recovery) prepare(old *segment) (*segment, error) {
 	if err != nil {
 		return nil, r.log.classifyWriteError(err)
 	}
-	if err = s.allocate(); err == nil {
+	if err = s.allocate(r.log.firstStep()); err == nil {
 		return s, nil
 	}
 	if err = r.log.classifyWriteError(err); errors.Is(err, ErrFull) {

@@ -37,6 +37,7 @@ type Log struct {
 	failed  atomic.Pointer[FailedError]
 	closed  atomic.Bool
 
+	lastFree   atomic.Int64             // see measureFree
 	lastMade   atomic.Pointer[segment]  // for DiskBytes: the segment made ahead is not in the table
 	unfinished atomic.Pointer[recovery] // for which the disk has taken no writes yet; see resume
 

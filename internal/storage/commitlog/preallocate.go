@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -15,7 +16,7 @@ import (
 // A segment file has its full length from the start, because the length tells readers the segment size. The file is sparse: its blocks are
 // allocated in steps ahead of the tail. Holes and allocated blocks both read as zeros, so a step that a crash loses changes no content.
 const (
-	// InitialBytes is the disk space that a new segment takes, unless the segment is smaller.
+	// InitialBytes is the disk space that a new segment takes, unless the segment or [Log.largestStep] is smaller.
 	InitialBytes = 8 << 20
 	// maxAllocatedAhead is twice prewriteAhead, so that zeros are always written into allocated blocks.
 	maxAllocatedAhead = 2 * prewriteAhead
@@ -23,10 +24,12 @@ const (
 	maxAllocatedAheadOfSyncs = 256 << 20
 	// allocationUnit is the smallest step, used when the disk has no space for a larger one.
 	allocationUnit = 1 << 20
+	// stepsInFreeSpace bounds a step by the free space. Otherwise the steps of a few shards would take a small disk past all its limits at once.
+	stepsInFreeSpace = 32
 )
 
 // allocate allocates the first step, or the steps of an earlier run again, and gives the file its full length. REQUIRES: open for writing.
-func (s *segment) allocate() error {
+func (s *segment) allocate(first int64) error {
 	f := s.file.Load()
 	info, err := f.Stat()
 	if err != nil {
@@ -34,7 +37,7 @@ func (s *segment) allocate() error {
 	}
 	has := pagecache.DiskBytes(info)
 	if has < s.size {
-		has = max(has/allocationUnit*allocationUnit, InitialBytes)
+		has = max(has/allocationUnit*allocationUnit, first)
 	}
 	s.allocated.Store(min(has, s.size))
 	if err := preallocate(f, 0, s.allocated.Load()); err != nil {
@@ -81,19 +84,39 @@ func (l *Log) extend(s *segment, pos message.Position) error {
 	return s.release()
 }
 
+// measureFree returns the free bytes of the disk. Where nobody knows them, allocating will tell.
+func (l *Log) measureFree() int64 {
+	free := int64(math.MaxInt64)
+	if u, err := l.opts.FS.GetDiskUsage(l.opts.Dir); err == nil {
+		free = int64(min(u.AvailBytes, math.MaxInt64))
+	}
+	l.lastFree.Store(free)
+	return free
+}
+
+// largestStep is how much may be allocated ahead, by the latest measurement of the disk.
+func (l *Log) largestStep() int64 {
+	return max(l.lastFree.Load()/stepsInFreeSpace/allocationUnit, 1) * allocationUnit
+}
+
+// firstStep measures the disk, and returns what a new segment gets.
+func (l *Log) firstStep() int64 {
+	l.measureFree()
+	return min(InitialBytes, l.largestStep())
+}
+
 // checkFreeSpace refuses an allocation that would not fit, because the attempt would use up the space that other writers need.
 func (l *Log) checkFreeSpace(path string, n int64) error {
-	u, err := l.opts.FS.GetDiskUsage(l.opts.Dir)
-	if err != nil || u.AvailBytes >= uint64(n) { // where nobody knows, allocating will tell
-		return nil
+	if free := l.measureFree(); free < n {
+		return &FailedError{Path: path, Op: "allocate", Err: fmt.Errorf("%d bytes are free: %w", free, syscall.ENOSPC)}
 	}
-	return &FailedError{Path: path, Op: "allocate", Err: fmt.Errorf("%d bytes are free: %w", u.AvailBytes, syscall.ENOSPC)}
+	return nil
 }
 
 // allocatedAhead is how far beyond the tail a step reaches. It grows with the log, and outlasts the next sync. REQUIRES: mu held.
 func (p *preparer) allocatedAhead() message.Position {
 	unsynced := p.claimed - p.log.Synced()
-	return min(max(2*p.claimed, InitialBytes), max(maxAllocatedAhead, 4*unsynced), maxAllocatedAheadOfSyncs)
+	return min(max(2*p.claimed, InitialBytes), max(maxAllocatedAhead, 4*unsynced), maxAllocatedAheadOfSyncs, message.Position(p.log.largestStep()))
 }
 
 // dueForStep returns the segment to extend, once half of the last step is used; otherwise nil. REQUIRES: mu held.
@@ -103,7 +126,7 @@ func (p *preparer) allocatedAhead() message.Position {
 func (p *preparer) dueForStep() *segment {
 	margin := p.allocatedAhead() / 2
 	if p.log.syncing.Load() && !p.log.opts.Prewrite {
-		margin = InitialBytes / 2
+		margin = min(margin, InitialBytes/2)
 	}
 	for _, s := range [...]*segment{p.active, p.next} {
 		if s != nil && !p.paused && p.claimed >= p.retryStep && s.allocated.Load() < min(int64(p.claimed+margin-s.start), s.size) {

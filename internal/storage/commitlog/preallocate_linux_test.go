@@ -123,6 +123,21 @@ func TestLogUsesASmallDiskToItsEndAndKeepsItsReserve(t *testing.T) {
 	require.NoError(t, l.EnsureSpace(entry+reserve))
 }
 
+func TestStepsAreSmallOnANearlyFullDisk(t *testing.T) {
+	const size = 96 << 20
+	disk := &limitedDisk{FS: vfs.Default, t: t}
+	disk.size.Store(size)
+	o := Options{FS: disk, Dir: t.TempDir(), Prewrite: true, SegmentBytes: 8 << 20}
+	l, _ := open(t, o)
+	for index := uint64(1); l.Tail() < size/2; index++ {
+		require.NoError(t, l.EnsureSpace(256<<10))
+		add(t, l, 1, index, 256<<10-HeaderSize)
+		require.NoError(t, l.Write())
+		awaitSteps(l)
+		require.LessOrEqual(t, usage(t, o.Dir)-int64(l.Tail()), int64(2*size/stepsInFreeSpace+allocationUnit), "one step in each of two segments")
+	}
+}
+
 func TestRoomForAFrameThatBeginsTheNextSegment(t *testing.T) {
 	l, _ := open(t, Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 16 << 20})
 	add(t, l, 1, 1, 6<<20)
