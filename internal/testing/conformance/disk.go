@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -209,6 +210,24 @@ func (s suite) TestPoppedMessagesWaitForADiskThatFails(t *testing.T) {
 		got = append(got, string(p.Record.Body))
 	}
 	require.ElementsMatch(t, want, got)
+}
+
+func (s suite) TestALookupFailsWhileItsMessageCannotBeRead(t *testing.T) {
+	f := s.startFailing(t)
+	f.c.mustSend("T", 0, "order", "KEYS\x01k\x02TAGS\x01k\x02")
+	f.fail()
+	queries := []search.Query{{Topic: "T", Key: "k", Max: 32}, {Topic: "T", Key: "k", Kind: search.Tag, Max: 32}}
+	for _, q := range queries {
+		_, err := f.admin().Query(t.Context(), &q)
+		require.Error(t, err, q.Kind)
+	}
+	require.Error(t, f.admin().QueryAll(t.Context(), &search.Query{Key: "k", Max: 32}, func(*message.Record) bool { return true }))
+	f.g.release()
+	for _, q := range queries {
+		found, err := f.admin().Query(t.Context(), &q)
+		require.NoError(t, err)
+		require.Equal(t, 1, found.Count, q.Kind)
+	}
 }
 
 // What a group has not read of the retries of its pops comes to where it pulls, in order, when the disk can be read again.

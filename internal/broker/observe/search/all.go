@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -24,13 +25,17 @@ func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allow
 		return err
 	}
 	if _, pos, err := message.ParseOffsetID(q.Key); err == nil && q.Kind == UniqueKey && len(found) == 0 {
-		if _, r, err := s.store.RecordAt(pos); err == nil && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) && allowed(&r) {
+		raw, r, err := s.recordAt(pos)
+		if err != nil {
+			return err
+		}
+		if raw != nil && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) && allowed(&r) {
 			found = append(found, pos)
 		}
 	}
 	for _, pos := range slices.Backward(found) {
-		if _, r, err := s.store.RecordAt(pos); err == nil && !visit(&r) { // after an error, retention has just taken it
-			break
+		if raw, r, err := s.recordAt(pos); err != nil || raw != nil && !visit(&r) {
+			return err
 		}
 	}
 	return nil
@@ -58,12 +63,12 @@ func (s *Service) findInAll(ctx context.Context, permit *diskbudget.Permit, q *Q
 			if known || at == 0 && len(found) >= q.Max {
 				return known
 			}
-			_, r, err := s.store.RecordAt(pos)
-			if err == nil && q.matches(&r) && allowed(&r) {
+			raw, r, err := s.recordAt(pos)
+			if raw != nil && q.matches(&r) && allowed(&r) {
 				found = slices.Insert(found, at, pos)
 				found = found[max(len(found)-q.Max, 0):]
 			}
-			ended = permit.Pace(ctx)
+			ended = cmp.Or(err, permit.Pace(ctx))
 			return ended == nil
 		})
 		if err := errors.Join(err, ended, context.Cause(ctx)); err != nil {

@@ -19,8 +19,11 @@ func (s *Service) findID(ctx context.Context, permit *diskbudget.Permit, q *Quer
 		}
 	}
 	if _, pos, err := message.ParseOffsetID(q.Key); err == nil {
-		_, r, err := s.store.RecordAt(pos)
-		if err == nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
+		raw, r, err := s.recordAt(pos)
+		if err != nil {
+			return nil, err
+		}
+		if raw != nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
 			return []message.Position{pos}, permit.Pace(ctx)
 		}
 	}

@@ -30,16 +30,18 @@ func (s *Service) EachWithID(ids []ID, visit func(i int, r *message.Record)) (er
 	index.Narrow(hashes)
 	for i, id := range ids {
 		read := 0
+		var failed error
 		err := index.Each(hashes[i], 0, math.MaxInt64, func(pos message.Position) bool {
-			if _, r, err := s.store.RecordAt(pos); err == nil && string(r.Topic) == id.Topic { // after an error, retention has taken it
+			raw, r, err := s.recordAt(pos)
+			if raw != nil && string(r.Topic) == id.Topic {
 				if unique, _ := message.Property(r.Properties, message.PropertyUniqueKey); string(unique) == id.Key {
 					visit(i, &r)
 				}
 			}
-			read++
-			return read < maxSameID
+			read, failed = read+1, err
+			return read < maxSameID && failed == nil
 		})
-		if err != nil {
+		if err = errors.Join(err, failed); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/view/key"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -94,9 +96,12 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 	var records [][]byte
 	size := 0
 	for _, pos := range slices.Backward(found) { // an answer that is too large leaves the oldest ones out
-		raw, _, err := s.store.RecordAt(pos)
+		raw, _, err := s.recordAt(pos)
 		if err != nil {
-			continue // retention has just taken it
+			return res, err
+		}
+		if raw == nil {
+			continue
 		}
 		if size += len(raw); size > queryBytes && res.Count > 0 {
 			break
@@ -107,6 +112,16 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 	slices.Reverse(records)
 	res.Records = slices.Concat(records...)
 	return res, nil
+}
+
+// recordAt returns no bytes if no message is there, as after retention. It fails if the message cannot be read now, because an answer
+// without that message would be wrong.
+func (s *Service) recordAt(pos message.Position) ([]byte, message.Record, error) {
+	raw, r, err := s.store.RecordAt(pos)
+	if err != nil && refusal.Of(err).Reason == refusal.NoMessage {
+		return nil, r, nil
+	}
+	return raw, r, err
 }
 
 // queryBytes bounds the answer of a query; at least one message is returned.
@@ -120,11 +135,11 @@ func (s *Service) findKey(ctx context.Context, permit *diskbudget.Permit, q *Que
 		if slices.Contains(found, pos) { // two words of a message may have one hash
 			return true
 		}
-		_, r, err := s.store.RecordAt(pos)
-		if err == nil && string(r.Topic) == in && q.matches(&r) {
+		raw, r, err := s.recordAt(pos)
+		if raw != nil && string(r.Topic) == in && q.matches(&r) {
 			found = append(found, pos)
 		}
-		ended = permit.Pace(ctx)
+		ended = cmp.Or(err, permit.Pace(ctx))
 		return ended == nil && len(found) < q.Max
 	})
 	return found, errors.Join(err, ended)
@@ -210,8 +225,11 @@ func (s *Service) findTagIn(ctx context.Context, permit *diskbudget.Permit, q *Q
 			if errors.Is(err, commitlog.ErrDamaged) {
 				continue
 			}
-			if err != nil {
+			if store.IsGone(err) {
 				return found, nil // older ones are gone, too
+			}
+			if err != nil {
+				return nil, err
 			}
 			if err := permit.Pace(ctx); err != nil {
 				return nil, err
