@@ -119,6 +119,8 @@ type Options struct {
 	// Raise records a new data format in the data folder, so that older releases refuse to open the folder. It is called before the first
 	// entry that needs the format is written, and may block. It is nil if the folder records no format.
 	Raise func(format int) error
+	// FolderFormat is the format that the folder has already. It may be nil.
+	FolderFormat func() int
 	// CheckFormat fails while a node of the cluster does not read a format, and changes nothing. It may be nil.
 	CheckFormat func(format int) error
 	// ClusterFormat is the format that the cluster's data need already. Nil: there is no cluster.

@@ -21,7 +21,7 @@ const publishedHolders = 10
 func (b *Broker) assembleRetention(o *Options) {
 	src := holding.Sources{
 		Store: b.store, Records: b.Records, Clients: b.Clients, Missed: b.Missed, FirstPopped: b.pops.FirstPopped, FirstNewLetters: b.letters.FirstNew,
-		Broadcast: b.slowestBroadcaster,
+		Broadcast: b.slowestBroadcaster, FolderFormat: o.FolderFormat,
 	}
 	if routes := o.Routes; routes != nil {
 		src.Routes = func(topic string) Routes { return routes(b, topic) }

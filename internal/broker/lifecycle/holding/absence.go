@@ -108,7 +108,7 @@ func (w *sweeper) sweep(ctx context.Context, passed time.Duration) error {
 	for _, key := range absences.Keys(w.src.Records) {
 		stale[key] = key != countedKey
 	}
-	waiting := false
+	waiting, lapses := false, false
 	for _, index := range w.Topics() {
 		t := w.Look(index)
 		for i := range t.holders {
@@ -124,6 +124,7 @@ func (w *sweeper) sweep(ctx context.Context, passed time.Duration) error {
 				changes, stale[key] = append(changes, absences.Put(key, now)), false
 			}
 			h.absent = now.duration()
+			lapses = lapses || h.absent >= w.store.Config().GroupAbsence
 		}
 		report.add(w.Service, t)
 	}
@@ -134,16 +135,28 @@ func (w *sweeper) sweep(ctx context.Context, passed time.Duration) error {
 			changes = append(changes, absences.Delete(key))
 		}
 	}
-	if _, counted := absences.Get(w.src.Records, countedKey); !counted && (changes != nil || waiting && w.store.Allowed(entry.KindPutRecord)) {
+	switch _, counted := absences.Get(w.src.Records, countedKey); {
+	case counted:
+	case lapses || waiting && !w.raisesFormat():
 		changes = append(changes, absences.Put(countedKey, absence{}))
+	default: // nothing depends on a stored absence yet
+		changes = nil
 	}
 	if err := w.src.Records.WriteAll(ctx, changes...); err != nil {
 		return err
+	}
+	if w.raisesFormat() { // its gaps are those of an earlier build
+		return nil
 	}
 	if err := w.CountLost(ctx, ""); err != nil { // a crash may have come between a deletion and its count
 		return err
 	}
 	return w.src.Missed.Tidy(ctx)
+}
+
+// raisesFormat reports whether a record would keep earlier builds from opening the folder.
+func (s *Service) raisesFormat() bool {
+	return !s.store.Allowed(entry.KindPutRecord) && s.src.FolderFormat != nil && s.src.FolderFormat() < entry.KindPutRecord.Format()
 }
 
 // advance returns the absence of a group without members. last is that of the previous sweep.

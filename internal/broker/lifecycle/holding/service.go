@@ -28,6 +28,8 @@ type Sources struct {
 	FirstNewLetters func(group string) []message.QueueOffset
 	// Routes tells what the control shard has for a topic.
 	Routes func(topic string) Routes
+	// FolderFormat is the data format that the folder has already.
+	FolderFormat func() int
 }
 
 // Routes are the declared queue and the bindings of a topic.
