@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -27,6 +28,8 @@ func (v *view) rules() (*ui.Page, error) {
 	}
 	t := v.Table("Kind", "Subject", "Severity", "Threshold", "Fires after", "Actions")
 	own := v.ownScope()
+	defaults := slices.DeleteFunc(slices.Clone(list), func(r alarm.Rule) bool { return !r.Default }) // they fill a page, so they come last
+	list = append(slices.DeleteFunc(list, func(r alarm.Rule) bool { return r.Default }), defaults...)
 	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
 		severity, reset := ui.Cell{Text: v.Named(severities, r.Severity), Tone: alarmTone(&alarm.Alarm{Severity: r.Severity})}, ui.Link{}
 		if r.Disabled {

@@ -71,12 +71,11 @@ func (fs *findings) examine(s *sample.Sample) {
 		fs.binding(&s.Bindings[i], s.At)
 	}
 	fs.retained(s.Replicas)
-	fs.disks(s.Replicas)
+	fs.holding(s.Replicas)
 	for i := range s.Replicas {
 		fs.node(&s.Replicas[i])
 		if s.Replicas[i].Leads {
 			fs.shard(&s.Replicas[i])
-			fs.holding(&s.Replicas[i])
 		}
 	}
 	fs.sites(s)

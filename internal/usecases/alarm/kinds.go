@@ -108,7 +108,7 @@ var kinds = []KindInfo{
 	{NoConsumer, ofGroup, "messages", "Messages wait for a group that has no consumer.",
 		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 0, 300, Warning},
 	{GroupAbsent, ofGroup, "percent", "Messages wait for a group that has gone away. After `group-absence-time` retention deletes them.",
-		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 14, 0, Warning},
+		"Start the consumers, or remove an unused group with `metaq group delete GROUP`, and a member or subscription with `metaq offset delete --member`.", 14, 0, Warning},
 	{UnequalSubscriptions, ofGroup, "", "Members of the group differ in topics, filters or model, share a client id, or get a FIFO topic in parallel.",
 		"`metaq group members GROUP` says what differs. Give each application its own group.", 0, 600, Warning},
 	{OffsetJump, ofGroup, "messages", "The group skips or repeats messages, although no administrator has reset it.",

@@ -191,9 +191,7 @@ func (g *Group) add(o *Group) {
 	g.DeadLetters += o.DeadLetters
 	g.Died += o.Died
 	g.LastDead = newer(g.LastDead, o.LastDead)
-	if g.Jump == nil || o.Jump != nil && o.Jump.Messages > g.Jump.Messages {
-		g.Jump = o.Jump
-	}
+	g.Jump = mergeJumps(g.Jump, o.Jump)
 	if len(o.Conflicts) > len(g.Conflicts) {
 		g.Conflicts = o.Conflicts
 	}
@@ -227,4 +225,17 @@ func (s *Subscription) Add(o *Subscription) {
 	s.OutBytes += o.OutBytes
 	s.OutByCommits += o.OutByCommits
 	s.OutRate += o.OutRate
+}
+
+// mergeJumps adds up the jumps of two shards if they have one cause, and otherwise returns the larger one.
+func mergeJumps(a, b *Jump) *Jump {
+	switch {
+	case a == nil || b == nil:
+		return cmp.Or(a, b)
+	case a.Topic == b.Topic && a.Cause == b.Cause:
+		return &Jump{Topic: a.Topic, Messages: a.Messages + b.Messages, Cause: a.Cause}
+	case b.Messages > a.Messages:
+		return b
+	}
+	return a
 }
