@@ -99,7 +99,7 @@ func TestDataFolderThatIsNotOurs(t *testing.T) {
 	t.Run("newer", func(t *testing.T) {
 		dir := write(t, `{"id":"x","format":99,"needs":"7.1.0"}`)
 		_, err := OpenData(dir)
-		require.ErrorContains(t, err, "has format 99, this program knows formats up to 19: it needs metaq 7.1.0 or newer; nothing was changed")
+		require.ErrorContains(t, err, "has format 99, this program knows formats up to 20: it needs metaq 7.1.0 or newer; nothing was changed")
 		_, err = os.Stat(filepath.Join(dir, lockName))
 		require.ErrorIs(t, err, fs.ErrNotExist)
 	})

@@ -467,7 +467,9 @@ func TestC180C202WhatAGroupLosesIsTold(t *testing.T) {
 	const segment = 128 << 10
 	r, c := alone.start(t, options{
 		queues: 1, shard: func(o *shard.Options) { o.SegmentBytes, o.RingBytes, o.CheckpointBytes = segment, 1<<20, 20_000 },
-		config: func(c *broker.Config) { c.RetentionBytes, c.RetentionPeriod = 2*segment, 10*time.Millisecond },
+		config: func(c *broker.Config) {
+			c.RetentionBytes, c.RetentionPeriod, c.DeleteUnconsumed = 2*segment, 10*time.Millisecond, true
+		},
 	})
 	c.mustSend("T", 0, "first", "")
 	c.commit("Late", "T", 0, 1)

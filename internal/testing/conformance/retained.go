@@ -72,8 +72,9 @@ func (s suite) TestATopicOutlivesTheLogWithoutAnArchive(t *testing.T) {
 	eventually(t, func() bool {
 		r.b.Shard().CheckpointNow()
 		_, err := r.b.Shard().ReadKept(nil, first)
-		return err != nil && r.low("T", 0) == 110 && r.low(message.DLQTopic("Failing"), 0) == 1
+		return err != nil && r.low("T", 0) == 110
 	}, "the topic's own time ends")
+	require.Zero(t, r.low(message.DLQTopic("Failing"), 0), "a new dead letter stays")
 }
 
 func (s suite) TestATopicKeepsWhatAGroupHasNotFinished(t *testing.T) {

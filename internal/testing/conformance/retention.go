@@ -55,8 +55,10 @@ func (s suite) TestC142C153C154RetentionMovesTheStartOfQueues(t *testing.T) {
 	const segment = 128 << 10
 	r, c := s.start(t, options{
 		queues: 2, broker: coldIndex,
-		shard:  func(o *shard.Options) { o.SegmentBytes, o.RingBytes, o.CheckpointBytes = segment, 1<<20, 20_000 },
-		config: func(c *broker.Config) { c.RetentionBytes, c.RetentionPeriod = 3*segment, 10*time.Millisecond },
+		shard: func(o *shard.Options) { o.SegmentBytes, o.RingBytes, o.CheckpointBytes = segment, 1<<20, 20_000 },
+		config: func(c *broker.Config) {
+			c.RetentionBytes, c.RetentionPeriod, c.DeleteUnconsumed = 3*segment, 10*time.Millisecond, true
+		},
 	})
 	r.makeTopic("Old", 1)
 	c.mustSend("Old", 0, "only", "")
