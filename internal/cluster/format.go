@@ -50,7 +50,7 @@ func checkRelease(m noderecord.Member) error {
 		return nil
 	}
 	return fmt.Errorf("%s runs a release older than %[2]s, which cannot share a cluster with this one: upgrade all nodes to %[2]s first, "+
-		"or stop all nodes and upgrade them together; see docs/reference/versions.md", cmp.Or(m.Address, "the new node"), oldestRelease)
+		"or stop all nodes and upgrade them together; see CHANGELOG.md", cmp.Or(m.Address, "the new node"), oldestRelease)
 }
 
 // confirmRelease asks a member that was too old when it was last seen whether it has been upgraded. An older node would accept the stream.

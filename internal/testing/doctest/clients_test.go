@@ -79,10 +79,10 @@ func TestThePageOfVersionsListsTheTestedClients(t *testing.T) {
 }
 
 // A reader cannot tell which version a commit is.
-func TestOnlyThePageOfVersionsNamesEarlierBuilds(t *testing.T) {
+func TestOnlyTheChangelogNamesEarlierBuilds(t *testing.T) {
 	earlier := regexp.MustCompile(`34f9de6|e55e5b8|52fa6c68|29aaa797|42bd52d9|(previous|last) release`)
 	for _, page := range Pages(t) {
-		if (strings.HasPrefix(page.Path, "docs/") || strings.HasPrefix(page.Path, "README")) && page.Path != "docs/reference/versions.md" {
+		if strings.HasPrefix(page.Path, "docs/") || strings.HasPrefix(page.Path, "README") {
 			require.Empty(t, earlier.FindAllString(page.Text, -1), page.Path)
 		}
 	}
