@@ -254,6 +254,9 @@ func (s replicaState) checkDisk() error {
 	if s.Full {
 		return errors.New("its disk is full or read-only: make room, then it goes on by itself")
 	}
+	if s.Refusing {
+		return errors.New("its disk is above disk-stop-use: make room, and see metaq topic holders")
+	}
 	return nil
 }
 

@@ -175,7 +175,7 @@ func (c *call) append(ctx context.Context, shard string, r *broker.AppendRequest
 			err = refuse(code.RequestTimedOut, "%v", err)
 		case why.Reason == refusal.MessageIllegal && why.Limit != "":
 			err = refuse(code.MessageTooLarge, "%v", err)
-		case why.Setting == refusal.DiskMaxUse: // clients repeat it, as they do NOT_ENOUGH_REPLICAS
+		case why.Detail == refusal.NoSpace: // clients repeat it, as they do NOT_ENOUGH_REPLICAS
 			err = refuse(code.KafkaStorageError, "%v", err)
 		case why.Reason == refusal.Busy:
 			pause := max(why.RetryAfter, minRetryPause)

@@ -226,7 +226,7 @@ func recordedDamage(fs vfs.FS, dir string) error {
 // damage says of an error of the engine which file is damaged.
 func damage(err error) error {
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, info.Path, err)
+		return fmt.Errorf("%w: %s: %w", ErrDamaged, info.Path, info.Details)
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }

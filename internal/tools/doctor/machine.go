@@ -116,7 +116,12 @@ func checkFileSystem(f *findings, system disk.FileSystem) {
 	}
 }
 
-func gib(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
+func gib(n int64) string {
+	if n < 1<<30 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
+}
 
 func existingParent(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)

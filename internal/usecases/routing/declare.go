@@ -87,7 +87,7 @@ func (s *Service) DeclareBinding(ctx context.Context, c *broker.Caller, d graph.
 			return put(&adopted, audit.Change{Action: "update", Before: settingsOf(&old.Row), After: settingsOf(&adopted)}), nil
 		}
 		if s.needsConsent(&row) {
-			return edit{}, refusal.New(refusal.NoPermission, "a binding to %s needs the consent of its owner %s: ask with `metaq route add`", shown(d.To), s.ownerOf(d.To))
+			return edit{}, refusal.New(refusal.NoPermission, "a binding to %s needs the consent of its owner %s: ask with `metaq route bind`", shown(d.To), s.ownerOf(d.To))
 		}
 		err := s.activate(&row)
 		return put(&row, audit.Change{Action: "create", After: d}), err

@@ -82,7 +82,6 @@ func newUserRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "remove NAME", Short: "Remove a user with all sessions, tokens, keys and rules", Example: "  metaq access user remove team-shop --yes"}
 	yes := cli.YesFlag(cmd)
 	cmd.Long = "First lists the bindings and dead-letter exchanges that the user has made. Those that a client has declared go on."
-	cmd.PreRunE = func(_ *cobra.Command, args []string) error { return cli.CanConfirm(cmd, *yes, "remove user "+args[0]) }
 	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		question := "remove user " + c.Args[0]
 		if tellDependents(ctx, c, userPath(c.Args[0])) > 0 {

@@ -105,7 +105,7 @@ func (s *Service) CheckTopic(old, t *entry.Topic) error {
 	}
 	sizeName, size := AttributeRetentionBytes, k.bytes
 	if k.queueBytes > size {
-		sizeName, size = AttributeQueueBytes, k.queueBytes
+		sizeName, size = AttributeQueueBytes+" (Kafka's retention.bytes)", k.queueBytes
 	}
 	if k.queueBytes > 0 {
 		if err := s.store.CheckFormat(entry.FormatQueueBytes); err != nil {
