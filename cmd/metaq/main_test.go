@@ -38,7 +38,7 @@ func TestExitCodes(t *testing.T) {
 		{"", exitDone, "Work with messages:", ""},
 		{"help", exitDone, "metaq demo", ""},
 		{"version", exitDone, "data format 20", ""},
-		{"version --output json", exitDone, `"format": 19`, ""},
+		{"version --output json", exitDone, `"format": 20`, ""},
 		{"version --output xml", exitUsage, "", "it is table or json"},
 		{"version surplus", exitUsage, "", "metaq: "},
 		{"servr", exitUsage, "", "there is no command \"servr\"; did you mean `metaq server`?"},
