@@ -37,6 +37,21 @@ func TestConsumeAsAGroup(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(l.ok("dead-letter list -g mailer"), "bad") }, time.Minute, 50*time.Millisecond)
 }
 
+func TestAGroupThatOnlyCommandsUseHoldsNothing(t *testing.T) {
+	l := startLive(t)
+	l.ok("topic create orders --queues 1")
+	l.ok("group create billing")
+	for _, body := range []string{"first", "second", "third"} {
+		l.ok("message send -t orders -b " + body)
+	}
+	for _, group := range []string{"billing", "look"} {
+		l.ok("message consume -t orders --count 1 -g " + group)
+	}
+	holders := l.ok("topic holders")
+	require.Regexp(t, `orders +group +billing +2 `, holders)
+	require.NotContains(t, holders, "look")
+}
+
 func TestAProgramSaysWhenAndWhy(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip(err)

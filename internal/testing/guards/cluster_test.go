@@ -11,12 +11,14 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
@@ -51,6 +53,7 @@ type cluster struct {
 	nodes     testcluster.Cluster
 	servers   []*server.Server
 	certified func(user string) *tls.Config
+	short     atomic.Bool // the disks are at disk-stop-use, and not above
 
 	terms    [2]uint64 // of the shards, when the addresses were chosen
 	follower string    // the address of a node that leads no shard
@@ -70,8 +73,8 @@ func startCluster(t *testing.T) *cluster {
 	w.certified = func(user string) *tls.Config { return issue(trusting, user, time.Hour) }
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})) // only the log says why a node has closed a connection
 	for i, n := range w.nodes {
-		withLog := func(o *server.Options) { o.Log = log.With("node", i) }
-		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, STOMP: true, Configure: withLog, Settings: map[string]string{
+		configure := func(o *server.Options) { o.Log, o.Disk = log.With("node", i), shortDisk{disk.Default, &w.short} }
+		n.Start(context.Background(), testcluster.Config{Join: w.nodes, Kafka: true, AMQP: true, STOMP: true, Configure: configure, Settings: map[string]string{
 			"data": filepath.Join(dir, strconv.Itoa(i)), "shards": "2", "durability": "async", "segment-bytes": "64MiB", "ring-bytes": "16MiB",
 			"require-authentication": "true", "initial-user": fmt.Sprintf(`{"username":%q,"password":%q}`, root.user, secret),
 			"tls-cert-file": certificate, "tls-key-file": certificate, "tls-client-ca-file": authority,

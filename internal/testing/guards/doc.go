@@ -10,5 +10,5 @@
 // If a guard does not apply to a request, the cell needs an exemption with a reason. The test then verifies that the request is served.
 // docs/reference/security.md lists the exemptions.
 //
-// The same rows show that no request gets bytes which the disk has damaged.
+// The same rows show that no request gets bytes which the disk has damaged, and that none stores a message in a topic that fills the disk.
 package guards

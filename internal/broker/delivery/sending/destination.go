@@ -2,6 +2,7 @@ package sending
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"strconv"
@@ -45,8 +46,10 @@ type destination struct {
 
 // retainedRefusal says why a short disk or retained-max-use refuses sends to a topic, or is nil. The latter spares retries.
 func (p *Pass) retainedRefusal(d *destination) *refusal.Error {
-	if growing := p.store.RefusingGrowth.Load(); growing != nil && (*growing)[d.queues] != nil {
-		return (*growing)[d.queues]
+	if growing := p.store.RefusingGrowth.Load(); growing != nil {
+		if why := cmp.Or((*growing)[d.queues], (*growing)[p.store.Queues.Topic([]byte(d.owner))]); why != nil {
+			return why
+		}
 	}
 	why := p.store.RefusingRetained.Load()
 	switch {

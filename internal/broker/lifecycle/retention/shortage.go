@@ -141,12 +141,17 @@ func (s *Service) measureLevels() levels {
 	s.store.Shard.RLock()
 	all := levels{}
 	s.store.Queues.Each(func(name string, q *queue.Queue) {
-		if t := q.Topic(); !message.IsLight(name) && (q.End() > 0 || t.Parked.Load() != 0) {
+		if t := q.Topic(); message.IsLight(name) { // what it holds keeps the log, and then all arrivals count
+			all[t] = topicLevel{queues: []queueLevel{{end: q.End(), arrived: q.Bytes()}}}
+		} else if q.End() > 0 || t.Parked.Load() != 0 {
 			all[t] = topicLevel{}
 		}
 	})
 	s.store.Shard.RUnlock()
 	for index := range all {
+		if message.IsLight(index.Name) {
+			continue
+		}
 		t := s.holding.Look(index)
 		level := topicLevel{parked: index.Parked.Load()}
 		s.store.Shard.RLock()
