@@ -79,7 +79,7 @@ func termsOf(root *cobra.Command, words []string) (terms []term) {
 		if near == "" && i == 0 {
 			near = cli.Nearest(word, slices.Sorted(maps.Keys(commandWords)))
 		}
-		if near == "" || i > 1 {
+		if near == "" || i > 1 || i == 1 && near[0] != word[0] { // the second word may be a name, as orders is beside holders
 			break
 		}
 		terms = append(terms, term{i, meaningsOf(ours, near)})
