@@ -89,9 +89,15 @@ func BenchmarkReadOld(b *testing.B) {
 	}
 }
 
-// BenchmarkGather copies 32 records of 300 bytes as they lie when 16 queues are filled by turns, from more than a processor's cache holds.
+// BenchmarkGather copies 32 records as they lie when 16 queues are filled by turns, from more than a processor's cache holds.
 func BenchmarkGather(b *testing.B) {
-	const apart, log = 16 * 300, 256 << 20
+	b.Run("300", func(b *testing.B) { benchGather(b, 300) })
+	b.Run("1200", func(b *testing.B) { benchGather(b, 1200) })
+}
+
+func benchGather(b *testing.B, size int64) {
+	const log = 256 << 20
+	apart := message.Position(16 * size)
 	l, _ := open(b, Options{Dir: b.TempDir(), SegmentBytes: 2 * log, RingBytes: 1 << 20})
 	for index := uint64(1); l.Tail() < log+2<<20; index++ { // zeros, so that no record looks packed
 		frame, _, err := l.Reserve(100 << 10)
@@ -100,18 +106,18 @@ func BenchmarkGather(b *testing.B) {
 		l.Seal(frame, Header{Kind: KindMessages, Term: 1, Index: index})
 		require.NoError(b, l.Write())
 	}
-	dst := make([]byte, 0, 16<<10)
-	b.SetBytes(32 * 300)
+	dst := make([]byte, 0, 32*size)
+	b.SetBytes(32 * size)
 	b.ReportAllocs()
 	from, gathered := message.Position(0), 0
 	for b.Loop() {
 		if from += 32 * apart; from > log-32*apart {
-			from = from % apart / 300 * 300 // the next queue
+			from = (from + message.Position(size)) % apart // the next queue
 		}
 		var ranges [32]pagecache.Extent
 		for i := range ranges {
-			at := int64(from) + int64(i)*apart
-			ranges[i] = pagecache.Extent{From: at, To: at + 300}
+			at := int64(from) + int64(i)*int64(apart)
+			ranges[i] = pagecache.Extent{From: at, To: at + size}
 		}
 		if _, ok := l.Gather(dst, ranges[:]); ok {
 			gathered++

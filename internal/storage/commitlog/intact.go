@@ -156,9 +156,9 @@ func (v *verifiedMemory) records(records []pagecache.Extent) (n int) {
 		for ; next < len(records) && records[next].From < int64(chunkEnd(message.Position(to))); next++ {
 			to = max(to, records[next].To)
 		}
-		if next > loaded { // only the heads of runs: the processor loads what follows by itself
-			loaded = min(next+prefetched, len(records))
-			pagecache.Prefetch(v.mem, v.origin, records[next:loaded])
+		if next > loaded && to-records[n].From < shortRunBytes {
+			loaded = min(n+prefetched/2, len(records))
+			v.prefetch(records[n:loaded])
 		}
 		run := v.verify(records[n].From, to)
 		v.runs[v.count], v.count = run, v.count+1
@@ -169,6 +169,22 @@ func (v *verifiedMemory) records(records []pagecache.Extent) (n int) {
 		}
 	}
 	return n
+}
+
+// shortRunBytes is the length from which the processor loads the rest of a run by itself.
+const shortRunBytes = 4 * chunkBytes
+
+// prefetch loads the chunks of records into the processor's cache. A CRC would wait for the memory at each line. The sum is meaningless.
+//
+//go:noinline
+func (v *verifiedMemory) prefetch(records []pagecache.Extent) (sum byte) {
+	for _, r := range records {
+		from, to := int64(chunkStart(message.Position(r.From)))-v.origin, int64(chunkEnd(message.Position(r.To)))-v.origin
+		for b := v.mem[from:min(to, from+shortRunBytes, int64(len(v.mem)))]; len(b) >= 512; b = b[512:] {
+			sum |= b[0] | b[64] | b[128] | b[192] | b[256] | b[320] | b[384] | b[448]
+		}
+	}
+	return sum
 }
 
 // covers reports whether size bytes at an index of the memory are intact.
