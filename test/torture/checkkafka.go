@@ -58,7 +58,8 @@ func sharesQueue(one, other *message) bool {
 	return one.shard() != "" && other.shard() != "" && one.places()[0].sameQueue(other.places()[0])
 }
 
-// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell.
+// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell or,
+// of an expired offset, another delivery. The rule "delivered" finds a skipped message that nobody has had.
 func (c *checker) offsetBefore(e *event) int64 {
 	if !c.topic.hasTransactions() {
 		return e.step.offset - 1
@@ -69,6 +70,11 @@ func (c *checker) offsetBefore(e *event) int64 {
 			for _, at := range m.copies {
 				c.audited[at] = true
 			}
+			for _, d := range m.events {
+				if d.kind == delivered && d.place.known() && c.topic.expired(d.place) && !c.losses.overlaps(m.events[0].start, forever) {
+					c.audited[d.place] = true
+				}
+			}
 		}
 	}
 	i := slices.IndexFunc(e.message.copies, func(at place) bool { return at.offset == e.step.offset })
@@ -76,7 +82,7 @@ func (c *checker) offsetBefore(e *event) int64 {
 		return -1
 	}
 	at := e.message.copies[i]
-	for at.offset--; at.offset >= 0 && !c.audited[at] && !c.topic.expired(at); {
+	for at.offset--; at.offset >= 0 && !c.audited[at]; {
 		at.offset--
 	}
 	return at.offset

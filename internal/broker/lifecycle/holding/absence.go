@@ -57,7 +57,7 @@ func (s *Service) attendanceOf(name string, t *Topic) attendance {
 	}
 	if stored, ok := absences.Peek(s.src.Records, absenceKey(name, topic)); ok && !a.present && stored.Mark == a.mark {
 		a.absent = stored.duration()
-		a.lapsed = a.absent >= s.store.Config().GroupAbsence && !t.Keeps
+		a.lapsed = a.absent >= s.store.Config().GroupAbsence && !t.anyGroup
 	}
 	return a
 }

@@ -18,6 +18,8 @@ type Topic struct {
 	Policy
 	Queues  []Queue // by ID
 	holders []holder
+	// anyGroup says that every group holds, even for ever. An unused group must not pin a declared queue, although its topic has Keeps.
+	anyGroup bool
 }
 
 // Queue has the messages from Low up to End. Those from Awaited on have a holder.
@@ -119,19 +121,17 @@ func (s *Service) addGroups(t *Topic, routes Routes) (consumed bool) {
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
 	names := slices.Concat(st.Offsets.GroupsOf(topic), (*s.readers.Load())[topic], s.ownerOfRetries(topic))
-	switch {
-	case routes.Queue && !routes.Adopted:
-		names = []string{topic}
-	case routes.Queue || st.AwaitsOwnGroup(topic):
+	if routes.Queue || st.AwaitsOwnGroup(topic) {
 		names = append(names, topic)
 	}
+	t.anyGroup = t.Keeps && (!routes.Queue || routes.Adopted)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		h := holder{kind: sample.HeldByGroup, name: name}
 		switch {
 		case routes.Queue && name == topic:
 			h.kind = sample.HeldByQueue
-		case !t.Keeps && !s.mayHold(name):
+		case !t.anyGroup && !s.mayHold(name):
 			continue
 		default:
 			h.attendance = s.attendanceOf(name, t)
@@ -165,7 +165,7 @@ func (s *Service) ownerOfRetries(topic string) []string {
 // progressOf returns the function that finds a group's first unfinished message. REQUIRES: the state lock, shared, for both.
 func (s *Service) progressOf(name string, t *Topic) func(*queue.Queue) message.QueueOffset {
 	topic := t.Index.Name
-	if slowest := s.broadcast(name, topic); slowest != nil && !t.Keeps && !store.IsMember(name) && !message.IsRetryTopic(topic) {
+	if slowest := s.broadcast(name, topic); slowest != nil && !t.anyGroup && !store.IsMember(name) && !message.IsRetryTopic(topic) {
 		return func(q *queue.Queue) message.QueueOffset {
 			if at := slowest(q); at >= 0 {
 				return at

@@ -91,8 +91,12 @@ func TestWhoHoldsMessagesByDefault(t *testing.T) {
 			r.join("G", "T", 4)
 			r.routes["T"] = holding.Routes{Bindings: map[string][]message.QueueOffset{"copy": {2}}}
 		}},
-		"a binding that has not started":    {"T", "", all, func(r *rig) { r.routes["T"] = holding.Routes{Bindings: map[string][]message.QueueOffset{"copy": nil}} }},
-		"only its own group, in a queue":    {"T", keepAttribute, some, queueOf(false)},
+		"a binding that has not started": {"T", "", all, func(r *rig) { r.routes["T"] = holding.Routes{Bindings: map[string][]message.QueueOffset{"copy": nil}} }},
+		"another group, in a queue":      {"T", keepAttribute, all, queueOf(false)},
+		"a group of commands, in a queue": {"T", keepAttribute, some, func(r *rig) {
+			queueOf(false)(r)
+			r.join("Reader", "T", 0, "commands.only=true")
+		}},
 		"all groups, in an adopted topic":   {"T", "", all, queueOf(true)},
 		"an adopted queue without consumer": {"T", "", all, func(r *rig) { r.routes["T"] = holding.Routes{Queue: true, Adopted: true} }},
 		"retries before the first commit":   {"%RETRY%G", "", all, func(r *rig) { r.do(&entry.PutGroup{Group: entry.DefaultGroup("G")}) }},
