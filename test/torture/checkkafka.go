@@ -35,10 +35,24 @@ func checkPolls(c *checker, m *message) {
 		if c.breaks("poll order", to <= from, why) {
 			c.violate("poll order", e.group, both, "%s has gone back from offset %d to %d", e.actor, from, to)
 		}
-		if c.breaks("poll skip", c.offsetBefore(e) > from, cmp.Or(why, c.groups[e.group].unlessHeld(m, retention.when(c.followsExpired(e))))) {
+		expired := retention.when(c.followsExpired(e))
+		if expired == retention && (!c.topic.hasTransactions() || c.wasDeliveredBetween(m, from, to)) { // else those offsets may be aborted
+			expired = c.groups[e.group].unlessHeld(m, expired)
+		}
+		if c.breaks("poll skip", c.offsetBefore(e) > from, cmp.Or(why, expired)) {
 			c.violate("poll skip", e.group, both, "%s has skipped from offset %d to %d", e.actor, from, to)
 		}
 	}
+}
+
+// wasDeliveredBetween reports whether any consumer has had a record between two offsets of a message's queue.
+func (c *checker) wasDeliveredBetween(m *message, from, to int64) bool {
+	between := func(d *event) bool {
+		return d.kind == delivered && d.place.known() && from < d.place.offset && d.place.offset < to && slices.ContainsFunc(m.places(), d.place.sameQueue)
+	}
+	return to > from+1 && slices.ContainsFunc(c.topic.messages, func(other *message) bool {
+		return slices.ContainsFunc(other.events, between) && !c.losses.overlaps(other.events[0].start, forever)
+	})
 }
 
 // previousStep returns that of an event of a kind, and the cause for which its offset may have been taken back.
@@ -58,8 +72,7 @@ func sharesQueue(one, other *message) bool {
 	return one.shard() != "" && other.shard() != "" && one.places()[0].sameQueue(other.places()[0])
 }
 
-// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell or,
-// of an expired offset, another delivery. The rule "delivered" finds a skipped message that nobody has had.
+// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell.
 func (c *checker) offsetBefore(e *event) int64 {
 	if !c.topic.hasTransactions() {
 		return e.step.offset - 1
@@ -70,11 +83,6 @@ func (c *checker) offsetBefore(e *event) int64 {
 			for _, at := range m.copies {
 				c.audited[at] = true
 			}
-			for _, d := range m.events {
-				if d.kind == delivered && d.place.known() && c.topic.expired(d.place) && !c.losses.overlaps(m.events[0].start, forever) {
-					c.audited[d.place] = true
-				}
-			}
 		}
 	}
 	i := slices.IndexFunc(e.message.copies, func(at place) bool { return at.offset == e.step.offset })
@@ -82,7 +90,7 @@ func (c *checker) offsetBefore(e *event) int64 {
 		return -1
 	}
 	at := e.message.copies[i]
-	for at.offset--; at.offset >= 0 && !c.audited[at]; {
+	for at.offset--; at.offset >= 0 && !c.audited[at] && !c.topic.expired(at); {
 		at.offset--
 	}
 	return at.offset
