@@ -146,7 +146,7 @@ func TestStartWithoutAnyRoom(t *testing.T) {
 	require.Contains(t, body, "disk")
 	s.stop()
 
-	s = onDisk(t, disk, append(fullSettings, "--set", "retention-bytes=24MiB")...)
+	s = onDisk(t, disk, append(fullSettings, "--set", "retention-bytes=24MiB", "--set", "retention-unconsumed=delete")...) // the groups above wait
 	c = s.dial()
 	resumed(t, c, n)
 	require.Positive(t, s.metric("metaq_popped_messages"))

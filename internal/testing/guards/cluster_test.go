@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
