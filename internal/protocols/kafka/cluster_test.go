@@ -79,6 +79,23 @@ func TestANodeThatIsBehindDeniesNoKeyOrTopic(t *testing.T) {
 	require.Equal(t, code.LeaderNotAvailable, code.Code(described.Topics[0].ErrorCode))
 }
 
+func TestANodeThatHasJustStartedDescribesNoTopicFromItsCheckpoint(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	c, _ := r.leader("t", -1)
+	c.create("t", 1)
+	describe := func() code.Code { return code.Code(r.dialAt(r.nodes[0].KafkaAddr()).metadata("t").Topics[0].ErrorCode) }
+	untilEqual(t, code.None, describe)
+	for _, n := range r.nodes {
+		n.Stop()
+	}
+	r.start(0)
+	r.nodes[0].WaitOpen()
+	require.Equal(t, code.LeaderNotAvailable, describe())
+	r.start(1)
+	untilEqual(t, code.None, describe)
+}
+
 func TestAFollowerDeniesOnlyATopicThatTheLeaderLacks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, map[string]string{"shards": "1"})

@@ -85,6 +85,7 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	if in.IncludeClusterAuthorizedOperations {
 		out.AuthorizedOperations = c.clusterOperations()
 	}
+	stale := c.hasOnlyCheckpoint()
 	names := c.requestedTopics(in, out)
 	topics := make([]*topic, len(names))
 	for i, name := range names {
@@ -95,7 +96,9 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	shards := c.describeShards(all)
 	for i, t := range topics {
 		described := extend(&out.Topics)
-		if t.err == nil {
+		if t.err == nil && stale {
+			t.err = code.LeaderNotAvailable
+		} else if t.err == nil {
 			t.err = c.reserve(int(t.table.Len()))
 		}
 		described.Topic, described.ErrorCode = &names[i], c.fail(ofMetadata, t.err)
@@ -111,6 +114,16 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 			described.AuthorizedOperations = c.topicOperations(names[i])
 		}
 	}
+}
+
+// hasOnlyCheckpoint reports whether this node has not caught up since its start. It may then have a deleted topic of the same name, and
+// franz-go never gives up the first ID that it gets for a name.
+func (c *call) hasOnlyCheckpoint() bool {
+	s := c.server
+	if !s.wasCurrent.Load() && (s.opts.Current() || c.catchUp() == nil) {
+		s.wasCurrent.Store(true)
+	}
+	return !s.wasCurrent.Load()
 }
 
 // requestedTopics returns the names that a request asks for. It adds the IDs that it cannot resolve to the response.

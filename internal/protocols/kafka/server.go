@@ -52,6 +52,7 @@ type Server struct {
 	log     *slog.Logger
 
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
+	wasCurrent  atomic.Bool                             // see hasOnlyCheckpoint
 
 	expiry   expiry
 	topicIDs topicIndex
