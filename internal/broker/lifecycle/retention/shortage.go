@@ -141,7 +141,8 @@ func (s *Service) measureLevels() levels {
 	s.store.Shard.RLock()
 	all := levels{}
 	s.store.Queues.Each(func(name string, q *queue.Queue) {
-		if t := q.Topic(); message.IsLight(name) { // what it holds keeps the log, and then all arrivals count
+		t := q.Topic()
+		if message.IsLight(name) { // what it holds keeps the log, and then all arrivals count
 			all[t] = topicLevel{queues: []queueLevel{{end: q.End(), arrived: q.Bytes()}}}
 		} else if q.End() > 0 || t.Parked.Load() != 0 {
 			all[t] = topicLevel{}
