@@ -163,7 +163,7 @@ func (c *checker) mayBeginQueue(d *event, at place) bool {
 // restartsOver returns the losses after a time that have made the group read a message's queue again.
 func (c *groupChecker) restartsOver(m *message, since time.Duration) (losses timeline) {
 	for _, r := range c.restarts {
-		if r.loss.end >= since && slices.ContainsFunc(c.placesOf(m), r.at.sameQueue) {
+		if r.loss.end >= since && slices.ContainsFunc(m.places(), r.at.sameQueue) {
 			losses = append(losses, r.loss)
 		}
 	}

@@ -106,6 +106,18 @@ var kafkaAnomalies = []anomaly{
 		why:  announcedLoss, cause: loses(shardA, 20, 40), misses: misses{"nothing lost was read": loses(shardA, 30, 40), "another shard": loses(shardB, 20, 40)},
 	},
 	{
+		name: "expired message that is read again, and whose send has met a loss of another shard", rule: "duplicate", feature: "Kafka group",
+		play: func(s *script) {
+			both(readsAgain(0, at(1)), expires(at(2)))(s)
+			s.first().copies, s.topic.messages[1].copies = nil, nil
+			loses(shardB, 1, 3)(s)
+			begins := s.store(s.sendTo(at(0)), at(0)) // shows the restart, because its place is certain
+			s.consume(begins)
+			begins.copies, begins.find(delivered, s.group)[0].step = nil, &step{offset: 0}
+		},
+		why: announcedLoss, cause: loses(shardA, 20, 40), misses: misses{"nothing lost was read": loses(shardA, 30, 40)},
+	},
+	{
 		name: "repeat from the middle of a partition that expires later", rule: "duplicate", feature: "Kafka group",
 		play: both(both(readsAgain(5, at(6)), operates(Expires, 100, 101)), func(s *script) { s.first().copies, s.topic.starts = nil, []place{at(6)} }),
 		misses: misses{"a loss": loses(shardA, 20, 40), "a loss, with transactions": both(loses(shardA, 20, 40), func(s *script) {
