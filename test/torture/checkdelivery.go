@@ -115,8 +115,8 @@ func (c *groupChecker) checkDeadLetter(m *message) {
 	if letters == nil {
 		return
 	}
-	stored := letters[0].start
-	stored += min(c.clockShifts.shift(stored-Patience, stored+Patience), Patience)
+	near := max(letters[0].start, m.events[0].start) // overlapping steps of a clock may date the letter long before its message
+	stored := letters[0].start + min(c.clockShifts.shift(near-Patience, near+Patience), near+Patience-letters[0].start)
 	missing, unseen := c.attemptsLeft(m, stored+timeResolution)
 	if c.breaks("dead letter", missing > 0, lostDelivery.when(unseen >= max(missing, 1))) {
 		c.violate("dead letter", c.group, []*message{m}, "%s has a dead letter of %s, with %d attempts left", c.group, m, missing)

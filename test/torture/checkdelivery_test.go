@@ -56,6 +56,14 @@ var deliveryAnomalies = []anomaly{
 		why: lostDelivery, cause: strikes(0, 20, 35), misses: misses{"shorter than a lease": strikes(0, 20, 25), "later": strikes(0, 70, 99)},
 	},
 	{
+		name: "dead letter that is dated before its message", rule: "dead letter", kind: popping, play: func(s *script) {
+			s.fail(s.stored(), maxRetries+1)
+			s.bury(s.first())
+			s.first().find(deadLetter, s.group)[0].start -= 6 * time.Minute
+		},
+		cause: both(shifts(3*time.Minute, 0, 30), shifts(3*time.Minute, 1, 30)), misses: misses{"one step": shifts(3*time.Minute, 0, 30)},
+	},
+	{
 		name: "early delivery", rule: "not early", play: func(s *script) {
 			m := s.stored()
 			m.delay, m.due = 10*time.Second, second(12)

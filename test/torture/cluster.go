@@ -99,6 +99,7 @@ func Settings(seed uint64) map[string]string {
 		"amqp-port": amqpPort, "stomp-port": stompPort, "check-bytes-per-second": "32MiB", // a round of the scrub takes 16 s
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
 		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
+		"kafka-session-timeout": sessionTime.String(), // as the classic members have it, so that a crashed one is gone within the aftermath
 	}
 	if seed%7 != 0 && !HasSingleServer(seed) {
 		settings["region"] = east
