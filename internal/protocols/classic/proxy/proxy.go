@@ -57,6 +57,7 @@ type pending struct {
 	oneWay            bool
 	direct            bool        // it was served as it came, and nobody refers to its frame
 	inDoubt           bool        // it is a send that a leader may have stored
+	mayBeStored       bool        // it is another request with messages, which a leader has received
 	needsLeader       bool        // serveAlone has passed over it
 	bound             searchBound // of its records
 	notLeaderRefusals int
@@ -65,6 +66,9 @@ type pending struct {
 	next              *pending  // in a pendingList
 	slab              *slab     // in which it lies; may be nil
 }
+
+// mayBeRefused is false if a refusal would wrongly say that nothing was stored.
+func (r *pending) mayBeRefused() bool { return !r.inDoubt && !r.mayBeStored }
 
 func (r *pending) size() int { return cap(r.frame) + 128 }
 
@@ -357,6 +361,7 @@ func (p *proxy) leave(next broker.Leader) {
 		return
 	}
 	for r := range p.sent.all {
+		r.mayBeStored = !r.isSend() && codes.Has(r.code, codes.StoresMessages)
 		p.requeue(r)
 	}
 	p.sent = unanswered{}
@@ -390,7 +395,7 @@ func (p *proxy) detach() {
 func (p *proxy) expire() {
 	lost := false
 	for len(p.queue) > 0 && time.Since(p.queue[0].since) >= p.w.node.leaderWait {
-		if p.queue[0].inDoubt {
+		if !p.queue[0].mayBeRefused() {
 			p.giveUp(errFateUnknown)
 			return
 		}
@@ -420,7 +425,7 @@ func (p *proxy) refuse(r *pending, why error) {
 // giveUp refuses what no leader has got, and closes the connection.
 func (p *proxy) giveUp(why error) {
 	for len(p.queue) > 0 {
-		if r := p.dequeue(); !r.inDoubt {
+		if r := p.dequeue(); r.mayBeRefused() {
 			p.refuse(r, refusal.ErrNoLeader)
 		}
 	}
