@@ -4,10 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/amqp/wire"
 	"github.com/metaqio/metaq/internal/testing/amqptest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
@@ -79,4 +85,30 @@ func TestAFullDiskBlocksPublishersAndLosesNothing(t *testing.T) {
 		confirmed = ack.DeliveryTag
 	}
 	require.Equal(t, "2 3", consumer.drain("q"))
+}
+
+func TestATemporaryQueueGoesAlthoughItsOwnerLeavesWhileTheDiskTakesNoWrites(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, map[string]string{"durability": "sync"})
+	var exhausted atomic.Bool
+	r.nodes[0].Stop()
+	r.disk.FS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if exhausted.Load() && op.Kind == errorfs.OpFileWriteAt {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	r.restart(0)
+	before := r.holdings()
+	owner := r.dial(0)
+	call[*wire.QueueDeclareOK](owner, &wire.QueueDeclare{Queue: "mine", Exclusive: true})
+	period.Sleep(t.Context(), time.Second) // until the review that follows a declaration is over
+	exhausted.Store(true)
+	require.Error(t, r.api(http.MethodPost, "/topics", map[string]string{"name": "refused"}, nil))
+	require.NoError(t, owner.Send(0, &wire.ConnectionClose{}))
+	_, _, err := amqptest.Await[*wire.ConnectionCloseOK](owner.Conn, 0)
+	require.NoError(t, err)
+	period.Sleep(t.Context(), time.Second) // nothing shows that the deletion has failed
+	exhausted.Store(false)
+	r.awaitHoldings(before)
 }

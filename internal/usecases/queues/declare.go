@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
@@ -190,7 +191,12 @@ func (s *Service) delete(ctx context.Context, c *broker.Caller, r *deleteRequest
 }
 
 // remove deletes a queue with its bindings, its group and their topics. Each step can be repeated. REQUIRES: changing.
-func (s *Service) remove(ctx context.Context, c *broker.Caller, q Queue) error {
+func (s *Service) remove(ctx context.Context, c *broker.Caller, q Queue) (err error) {
+	defer func() {
+		if err != nil { // nobody reports the end of a queue's last use twice
+			s.usage.scheduleAt(q.Topic, time.Now().Add(reviewRetryPause))
+		}
+	}()
 	if q.State != deleting {
 		q.State = deleting
 		if err := s.control.Records.Write(ctx, table.Put(q.Topic, q)); err != nil {
