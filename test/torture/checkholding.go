@@ -87,7 +87,7 @@ func (c *groupChecker) expiredEntry(m *message) excuse {
 // expiredLetter excuses the lack of a dead letter after a time at which it may have been resent. It is then no longer new, and retention deletes it.
 func (c *groupChecker) expiredLetter(m *message) excuse {
 	resent := slices.ContainsFunc(c.replays, func(e *event) bool { return e.feature == resendName && e.end > m.events[0].start })
-	return retention.when(resent && c.expiresBy(forever))
+	return retention.when(resent && c.expiresBy(forever) && c.mayBeDead(m, forever))
 }
 
 // mayHaveLetter reports whether the group has a dead letter of a message, or retention may have deleted that.
