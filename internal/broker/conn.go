@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"context"
+	"errors"
+
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -60,6 +63,9 @@ type Flow interface {
 // errors.
 func (b *Broker) Refusal(err error) *refusal.Error {
 	why := refusal.Of(err)
+	if why.Reason == refusal.Internal && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
+		why = &refusal.Error{Reason: refusal.Internal, Detail: refusal.Unanswered, Text: why.Text} // its entry may still be committed
+	}
 	b.Stats.RefusedFor[why.Reason].Add(1)
 	return why
 }
