@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -77,5 +78,25 @@ func TestADeadLetterThatOutlastsItsRequestIsStoredOnce(t *testing.T) {
 		require.NoError(t, b.popping.DeadLetter(t.Context(), got.Messages[1].Receipt))
 		require.ErrorIs(t, first, context.DeadlineExceeded)
 		require.EqualValues(t, 2, b.end(message.DLQTopic("G"), 0))
+	})
+}
+
+func TestARecallThatOutlastsItsTimeHasAnUnknownOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, stall, resume := stallingBroker(t)
+		r := benchSend()
+		r.Properties = []byte("TIMER_DELAY_SEC\x013600\x02UNIQ_KEY\x01K\x02")
+		request := &timers.RecallRequest{Topic: "T", Handle: string(b.mustSend(t, &r).Handle)}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { _ = b.delays.Run(ctx) }()
+		synctest.Wait()
+		stall()
+		_, err := b.Recall(t.Context(), tester, request)
+		resume()
+		require.True(t, refusal.OutcomeUnknown(err), "%v", err)
+		synctest.Wait()
+		_, err = b.Recall(t.Context(), tester, request)
+		require.ErrorContains(t, err, "recalled before")
 	})
 }
