@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // A server treats the commit of a lower offset as a seek backwards, so an outdated commit would make the group consume messages again. To
@@ -53,7 +55,11 @@ func (l *assignedQueue) commitFinalOffset() error {
 	l.finalCommitDone = !l.m.o.ordered
 	ctx, cancel := context.WithTimeout(l.m.c.ctx, l.m.c.o.timeout)
 	defer cancel()
-	return l.commitOffsetLocked(ctx, true)
+	err := l.commitOffsetLocked(ctx, true)
+	if errors.Is(err, remoting.ErrClosed) { // the server may have restarted, which only the next use of the connection shows
+		err = l.commitOffsetLocked(ctx, true)
+	}
+	return err
 }
 
 // commitOffsetLocked commits the queue's current offset, unless that offset is already stored. last is true if the member has stopped
