@@ -55,6 +55,9 @@ func (d dialect) codeOf(err error) code.Code {
 	case refusal.Unavailable, refusal.NotLeading, refusal.Busy, refusal.Throttled:
 		return d.unavailable
 	default:
+		if refusal.OutcomeUnknown(why) {
+			return d.unavailable
+		}
 		if why.Reason == refusal.Internal && why.Setting != "" { // a limit
 			return code.PolicyViolation
 		}

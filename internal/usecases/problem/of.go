@@ -49,10 +49,10 @@ func Of(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p
 	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+	why := refusal.Of(err)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || why.Reason == refusal.Internal && refusal.OutcomeUnknown(err) {
 		return New(http.StatusServiceUnavailable, "timeout", "the request did not end in time: "+err.Error(), "check whether it has taken effect, then try again")
 	}
-	why := refusal.Of(err)
 	kind, code := kinds[why.Reason], why.Reason.String()
 	limit, setting := cmp.Or(why.Limit, find(namedLimit, why.Text)), cmp.Or(why.Setting, find(namedSetting, why.Text))
 	if why.Reason == refusal.Internal && why.Setting != "" { // see refusal.AtLimit
