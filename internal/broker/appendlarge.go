@@ -191,6 +191,7 @@ func (a *largeAppend) encode(l *Loop, admitted admission.AdmittedSend, parts []*
 		ticket, err := l.pass.send.Send(admitted, parts[0])
 		switch {
 		case err != nil:
+			a.renumberOffenders(err, parts)
 			return err
 		case len(b.Claims) > 0 && (a.earlier > 0 || len(b.Records) > maxBytes):
 			return errSeriesDedup
@@ -206,6 +207,18 @@ func (a *largeAppend) encode(l *Loop, admitted admission.AdmittedSend, parts []*
 		parts = parts[1:]
 	}
 	return nil
+}
+
+// renumberOffenders has the refusal of the first of the remaining parts count its members from the start of the batch.
+func (a *largeAppend) renumberOffenders(err error, remaining []*sending.Request) {
+	before := len(a.BornTimes)
+	for _, part := range remaining {
+		before -= len(part.BornTimes)
+	}
+	members := refusal.Of(err).Members
+	for i := range members {
+		members[i] += int32(before)
+	}
 }
 
 func (a *largeAppend) nextEntry(l *Loop) error {

@@ -46,6 +46,9 @@ const (
 // readCommitted is the isolation level that stops at open transactions. No level gets the records of aborted ones.
 const readCommitted = 1
 
+// firstVersionWithMarkers is that of Kafka 2.3. Some clients with older versions, such as kafka-go's reader, take a marker for a message.
+const firstVersionWithMarkers = 11
+
 // shardFetch is the part of a fetch that one shard serves.
 type shardFetch struct {
 	shard string
@@ -65,6 +68,7 @@ type fetching struct {
 	shards         []*shardFetch
 	size, maxBytes int
 	uncommitted    bool // the client also wants the records of open transactions
+	markers        bool // a marker takes the client past a gap
 	limited        bool // a rate limit has delayed records
 	full           bool // a partition takes no more, which ends the wait for fetch.min.bytes
 	failed         bool // a partition has an error, which ends the wait too
@@ -81,7 +85,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	ctx, cancel := c.frame.ContextUntilDisconnect()
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes), uncommitted: in.IsolationLevel != readCommitted}
-	c.batches = fetchedBatches{}
+	f.markers, c.batches = in.Version >= firstVersionWithMarkers, fetchedBatches{}
 	f.plan(in, out)
 	until, minBytes := time.Now().Add(min(millis(in.MaxWaitMillis), maxFetchWait)), min(int(in.MinBytes), f.maxBytes)
 	elements := len(in.Topics)
@@ -215,7 +219,12 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 	if err != nil {
 		return err
 	}
-	encoded := e.Finish(next)
+	var encoded []byte
+	if f.markers {
+		encoded = e.FinishWithMarker(next)
+	} else {
+		encoded = e.Finish(next)
+	}
 	size := len(encoded)
 	f.batches[out], f.space = append(f.batches[out], encoded), encoded[size:]
 	f.memory.Add(int64(size))
@@ -236,7 +245,7 @@ func (f *fetching) advance(read *broker.QueueRead, next message.QueueOffset, siz
 // spaceFor returns an empty slice with the capacity for a batch of records, which are larger in the classic encoding.
 func (f *fetching) spaceFor(classicBytes int) []byte {
 	const maxSpare = 1 << 20
-	if size := classicBytes + batch.HeadBytes; size > cap(f.space) {
+	if size := classicBytes + batch.HeadBytes + batch.MarkerBytes; size > cap(f.space) {
 		f.space = f.buffers.Take(max(size, min(2*f.size, maxSpare)))[:0]
 	}
 	return f.space

@@ -68,3 +68,24 @@ func TestALargeFetchFillsItsPartitionsWithinTheLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestAGapAtTheEndOfAPartitionEndsWithAMarker(t *testing.T) {
+	c := newRig(t, 1, nil).dial().create("t", 1)
+	c.producer("job").send("t", "kept").commit().send("t", "a", "b", "c").abort()
+	batches := func(version int16, offset int64) (all []string) {
+		request := kafkatest.Fetch("t", 0, offset)
+		request.Version = version
+		for raw := c.parse(do[*kmsg.FetchResponse](c, request)).RecordBatches; len(raw) > 0; {
+			var b kmsg.RecordBatch
+			require.NoError(t, b.ReadFrom(raw))
+			raw = raw[12+b.Length:]
+			all = append(all, fmt.Sprintf("%d-%d records=%d marker=%t", b.FirstOffset, b.FirstOffset+int64(b.LastOffsetDelta), b.NumRecords, b.Attributes&kafkatest.ControlFlag != 0))
+		}
+		return all
+	}
+	require.Equal(t, []string{"kept"}, c.readCommitted("t", 0))
+	require.Equal(t, []string{"0-0 records=1 marker=false", "3-3 records=1 marker=true"}, batches(11, 0))
+	require.Equal(t, []string{"3-3 records=1 marker=true"}, batches(11, 1))
+	require.Empty(t, batches(11, 4))
+	require.Equal(t, []string{"0-3 records=1 marker=false"}, batches(10, 0), "older clients show markers")
+}

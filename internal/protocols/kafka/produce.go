@@ -70,13 +70,15 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 		stored, err := c.store(p.topic, p.key, p.in, shared)
 		p.out.Partition, p.out.BaseOffset = p.in.Partition, -1
 		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
-		if err == nil {
-			p.out.BaseOffset, p.out.LogStartOffset = int64(stored.Offset), int64(stored.Min)
-			if p.topic.UsesAppendTime() && stored.Time != 0 {
-				p.out.LogAppendTime = stored.Time
-			}
-			c.slowDown(stored.Throttle)
+		if err != nil {
+			p.out.ErrorRecords = errorRecords(err)
+			return
 		}
+		p.out.BaseOffset, p.out.LogStartOffset = int64(stored.Offset), int64(stored.Min)
+		if p.topic.UsesAppendTime() && stored.Time != 0 {
+			p.out.LogAppendTime = stored.Time
+		}
+		c.slowDown(stored.Throttle)
 	})
 	out.ThrottleMillis = c.throttleMillis()
 	if c.silent = in.Acks == 0; c.silent && c.code != code.None { // nothing else tells the client

@@ -60,7 +60,8 @@ func (f *fetching) prefetch() {
 	memory := f.server.gateway.Memory().Begin(ctx, f.caller.Identity.Addr.Addr(), nil)
 	next := &call{connection: f.connection, ctx: memory, memory: memory, caller: f.caller, session: f.session, clientID: f.clientID}
 	next.batches = fetchedBatches{}
-	p := &prefetch{fetching: &fetching{call: next, maxBytes: f.maxBytes, uncommitted: f.uncommitted}, partitions: map[broker.QueueRef]prefetchedPartition{}, cancel: cancel}
+	ahead := &fetching{call: next, maxBytes: f.maxBytes, uncommitted: f.uncommitted, markers: f.markers}
+	p := &prefetch{fetching: ahead, partitions: map[broker.QueueRef]prefetchedPartition{}, cancel: cancel}
 	for _, s := range f.remaining() {
 		p.readShard(memory, s)
 	}
@@ -141,7 +142,7 @@ func (f *fetching) usePrefetched(ctx context.Context) {
 }
 
 func (f *fetching) usePrefetchedOf(ctx context.Context, s *shardFetch, p *prefetch) {
-	if p.maxBytes > f.maxBytes || p.uncommitted != f.uncommitted {
+	if p.maxBytes > f.maxBytes || p.uncommitted != f.uncommitted || p.markers != f.markers {
 		return
 	}
 	// A fetch of no bytes checks the caller's rights and the bounds of the queues, which may have changed.

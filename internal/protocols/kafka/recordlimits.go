@@ -1,7 +1,10 @@
 package kafka
 
 import (
+	"errors"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/base/kafkaconfig"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -42,16 +45,17 @@ func (c *call) checkTimestamps(attributes map[string]string, times []int64) erro
 	}
 	const noTimestamp, text = -1, "record %d has the timestamp %d, and the server's time is %d: %s is %d"
 	now := c.server.catalog.Now()
+	var refused *recordsError
 	for i, at := range times {
 		switch {
 		case at == noTimestamp:
 		case limitsPast && at < now-before:
-			return refuse(code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampBefore, before)
+			refused = refused.with(i, code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampBefore, before)
 		case limitsFuture && at > now && at-now > after:
-			return refuse(code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampAfter, after)
+			refused = refused.with(i, code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampAfter, after)
 		}
 	}
-	return nil
+	return refused.orNil()
 }
 
 func checkDecompressed(attributes map[string]string, raw, members []byte) error {
@@ -60,13 +64,48 @@ func checkDecompressed(attributes map[string]string, raw, members []byte) error 
 	if !set || raw[compressionAt]&compressionMask == 0 {
 		return nil
 	}
-	for reader := message.NewBatchReader(members); ; {
-		_, value, _, ok := reader.Next()
-		if !ok {
-			return nil
-		}
+	var refused *recordsError
+	reader := message.NewBatchReader(members)
+	for _, value, _, ok := reader.Next(); ok; _, value, _, ok = reader.Next() {
 		if int64(len(value)) > limit {
-			return refuse(code.InvalidRecord, "a value has %d bytes, the limit is %d (%s)", len(value), limit, kafkaconfig.MaxDecompressed)
+			refused = refused.with(reader.Len()-1, code.InvalidRecord, "a value has %d bytes, the limit is %d (%s)", len(value), limit, kafkaconfig.MaxDecompressed)
 		}
 	}
+	return refused.orNil()
+}
+
+// recordsError is the refusal of a batch for some of its records. The error is that of the first.
+type recordsError struct {
+	error
+	indexes []int32
+}
+
+func (r *recordsError) Unwrap() error { return r.error }
+
+// with adds a record. r may be nil.
+func (r *recordsError) with(index int, c code.Code, format string, args ...any) *recordsError {
+	if r == nil {
+		r = &recordsError{error: refuse(c, format, args...)}
+	}
+	r.indexes = append(r.indexes, int32(index))
+	return r
+}
+
+func (r *recordsError) orNil() error {
+	if r == nil {
+		return nil
+	}
+	return r
+}
+
+// errorRecords names the records for which a batch is refused (KIP-467). Clients then tell the senders of the others that those were valid.
+func errorRecords(err error) (records []kmsg.ProduceResponseTopicPartitionErrorRecord) {
+	indexes := refusal.Of(err).Members
+	if refused, ok := errors.AsType[*recordsError](err); ok {
+		indexes = refused.indexes
+	}
+	for _, index := range indexes {
+		extend(&records).RelativeOffset = index
+	}
+	return records
 }

@@ -194,7 +194,7 @@ var differences = []difference{
 		probe:  refusesOAuth, // franz-go: TestOAuthAuth
 	},
 	{
-		text:   "The end of a transaction takes no offset, and a fetch has neither markers nor aborted records, also with `read_uncommitted`.",
+		text:   "The end of a transaction takes no offset, and a fetch has no aborted records, also with `read_uncommitted`. From version 11 on, a marker ends a trailing gap.",
 		reason: "The server [hides aborted records](#transactions) from the consumers of all protocols.",
 		cases:  []pattern{{line: `(Produce .*BaseOffset|DescribeProducers .*CurrentTxnStartOffset): \d+ -> \d+`, request: `with transactions`}},
 	},

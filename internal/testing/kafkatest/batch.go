@@ -65,7 +65,10 @@ type Record struct {
 	Headers      []kmsg.Header
 }
 
-// Parse decodes uncompressed batches. next is the offset at which a consumer goes on; -1 without a batch.
+// ControlFlag is the attribute of a batch that is a marker.
+const ControlFlag = 0x20
+
+// Parse decodes uncompressed batches, and leaves out markers. next is the offset at which a consumer goes on; -1 without a batch.
 func Parse(raw []byte) (records []Record, next int64, _ error) {
 	for next = -1; len(raw) > 0; {
 		var head kmsg.RecordBatch
@@ -76,6 +79,9 @@ func Parse(raw []byte) (records []Record, next int64, _ error) {
 			return nil, 0, errors.New("the checksum of a batch is wrong")
 		}
 		raw, next = raw[12+head.Length:], head.FirstOffset+int64(head.LastOffsetDelta)+1
+		if head.Attributes&ControlFlag != 0 {
+			continue
+		}
 		for range head.NumRecords {
 			var r kmsg.Record
 			if err := r.ReadFrom(head.Records); err != nil {

@@ -80,7 +80,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		}
 		if d.hasRules {
 			if err := p.checkRules(r, d, body, props, &info); err != nil {
-				return err
+				return p.withOffenders(err, r, d)
 			}
 		}
 		lights, err := p.lightsOf(r, body, &props, &info, d)
@@ -123,6 +123,17 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		}
 	}
 	return badMember(members.Len()+1, members.Err())
+}
+
+// withOffenders adds to a refusal all members of a batch that violate the rules of its topic, so that the producer can send the others again.
+func (p *Pass) withOffenders(err error, r *Request, d *destination) error {
+	refused, members := *refusal.Of(err), message.NewBatchReader(r.Body)
+	for _, body, props, ok := members.Next(); ok; _, body, props, ok = members.Next() {
+		if p.checkRules(r, d, body, props, new(scan(props))) != nil {
+			refused.Members = append(refused.Members, int32(members.Len()-1))
+		}
+	}
+	return &refused
 }
 
 // keyFits reports whether a generated unique key fits beside the properties of a batch member and its offsets in light queues.

@@ -80,6 +80,7 @@ type Error struct {
 	Detail               Detail
 	RetryAfter           time.Duration // when a limit will let the request pass; 0: not known
 	Name                 string        `cbor:",omitempty"` // of the topic or group that does not exist, if that is known
+	Members              []int32       `cbor:",omitempty"` // the indexes of the messages for which a batch is refused, if they are known
 }
 
 // A Detail tells refusals of one Reason apart, for clients that repeat requests. Most refusals have none.

@@ -15,7 +15,8 @@ import (
 type Encoder struct {
 	head  kmsg.RecordBatch
 	bytes []byte
-	start int // of the batch in bytes
+	start int                 // of the batch in bytes
+	last  message.QueueOffset // of the latest record
 
 	finished int // bytes of the batches that AddAppended has finished
 }
@@ -60,7 +61,7 @@ func (e *Encoder) Add(offset message.QueueOffset, time int64, r *Record) {
 	for _, header := range r.Headers {
 		b = appendField(appendField(b, header.Name), header.Value)
 	}
-	e.bytes = b
+	e.bytes, e.last = b, offset
 }
 
 // Finish returns dst with the batch. Its consumer goes on at next, which passes over a gap behind the last record.
