@@ -38,11 +38,11 @@ type Message struct {
 	Transaction bool              // the message was sent in a transaction, which was committed
 }
 
-// CreateTopic creates a topic with the given number of queues, or adds queues to an existing topic; it never removes any. Each attribute
-// has the form "name=value", such as "dedup=unique-key".
+// CreateTopic creates a topic with the given number of queues, or changes an existing topic, whatever is pending there. Each
+// attribute has the form "name=value", such as "dedup=unique-key".
 func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 	s.t.Helper()
-	if err := s.broker().Admin(adminCaller).PutTopic(context.Background(), newTopicConfig(name, queues, attributes)); err != nil {
+	if err := s.broker().Admin(adminCaller).Counted().PutTopic(context.Background(), newTopicConfig(name, queues, attributes)); err != nil {
 		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
 	}
 }

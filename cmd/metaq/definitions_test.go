@@ -119,7 +119,7 @@ func TestDefinitionsReplaceOnlyWhatTheyName(t *testing.T) {
 	require.Equal(t, before, l.ok("definitions export"+root))
 
 	const less = `
-topics: [{name: orders, queues: 8}]
+topics: [{name: orders, queues: 8, attributes: {retention.time: ""}}]
 groups: [{name: billing, retry_max: 5}]
 access: [{service: billing, rules: [{resource: "group:billing", actions: [sub]}]}]
 applications: [{kind: topic, name: orders, owner: root, purpose: Orders of the shop, rate: 200}]

@@ -19,7 +19,7 @@ func newTopicPurge() *cobra.Command {
 		Use:   "purge TOPIC",
 		Short: "Delete the stored messages of a topic, and keep the topic",
 		Long: "Deletes the messages that the topic has now, also those in the archive. Groups keep their offsets, and count what they had not read as lost.\n" +
-			"Delayed messages and open transactions still arrive later, and dead letters stay.",
+			"Delayed and half messages still arrive later, and dead letters stay. An open Kafka transaction refuses the purge.",
 		Example: "  metaq topic purge orders --dry-run\n  metaq topic purge orders --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}

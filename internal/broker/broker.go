@@ -360,6 +360,9 @@ func (b *Broker) Group(name string) (entry.Group, bool) { return b.store.Group(n
 // Admin returns the administrative API, acting for a caller.
 func (b *Broker) Admin(c *Caller) *admin.Admin { return b.admin.For(c) }
 
+// SetGuard has all changes of topics pass a guard. Call it before the first request.
+func (b *Broker) SetGuard(g admin.Guard) { b.admin.Guard = g }
+
 // ClockSet runs all scheduled work that is due, and waits for it. Call it after changing the clock; otherwise the work begins within a
 // second.
 func (b *Broker) ClockSet(ctx context.Context) error {

@@ -43,13 +43,17 @@ type Features struct {
 	Letters      *letters.Ledger
 	Audit        *audit.Trail
 	Windows      *dedup.View
+	// Guard is set on the control shard, before the first request.
+	Guard Guard
 }
 
 // Admin runs administrative operations for one caller, whose name is logged with each change. All methods may block.
 type Admin struct {
 	f      *Features
 	caller *clients.Caller
+	// counted says that the caller has already refused or discarded what its changes of topics would lose.
+	counted bool
 }
 
 // For returns an Admin that acts on behalf of the caller c.
-func (f *Features) For(c *clients.Caller) *Admin { return &Admin{f, c} }
+func (f *Features) For(c *clients.Caller) *Admin { return &Admin{f: f, caller: c} }

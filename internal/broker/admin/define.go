@@ -12,9 +12,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// DefineTopics is like PutTopicsOn, but replaces whole configurations: an attribute that a given topic lacks is removed. It also accepts
-// drained topics and pop retry topics.
-func (a *Admin) DefineTopics(ctx context.Context, topics []entry.Topic, only string) error {
+// DefineTopics is like PutTopicsOn, but also accepts drained topics and pop retry topics.
+func (a *Admin) DefineTopics(ctx context.Context, topics []NamedEdit, only string) error {
 	warning, err := a.putTopics(ctx, topics, only, true)
 	if err == nil && warning != "" {
 		err = refusal.New(refusal.Conflict, "%s", warning)
@@ -24,10 +23,15 @@ func (a *Admin) DefineTopics(ctx context.Context, topics []entry.Topic, only str
 
 // CheckTopic validates a topic as DefineTopics would, without changing anything, and returns the configuration that would be stored.
 // created is the number of new topics that precede this topic in the list.
-func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topic, error) {
+func (a *Admin) CheckTopic(t NamedEdit, only string, created int) (*entry.Topic, error) {
 	only, err := a.resolveShard(only)
 	if err = cmp.Or(err, a.checkDefinedName(t.Name)); err != nil {
 		return nil, err
+	}
+	if old, after := a.Preview(t.Name, only, t.Edit); old != nil {
+		if err := a.checkOneWindow(old, after); err != nil {
+			return nil, err
+		}
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
@@ -49,11 +53,17 @@ func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topi
 			old = &config
 		}
 	}
-	stored, err := a.applyEdit(t.Name, old, row != nil || isDrained(&t), replaceConfigEdit(t))
+	stored, err := a.applyEdit(t.Name, old, row != nil || t.createsDrained(), t.Edit)
 	if err == nil && HomeShardOf(stored) != "" {
 		err = a.checkHome(stored, row)
 	}
 	return stored, err
+}
+
+// CheckNewTopic is CheckTopic for a topic that does not exist.
+func (a *Admin) CheckNewTopic(t entry.Topic, created int) error {
+	_, err := a.CheckTopic(NamedEdit{t.Name, func(old *entry.Topic) (*entry.Topic, error) { return Replacing(old, t), nil }}, "", created)
+	return err
 }
 
 // CheckGroup validates a group as PutGroups would, without changing anything. created is the number of new groups that precede this group.
@@ -71,27 +81,32 @@ func (a *Admin) checkDefinedName(name string) error {
 	return a.checkTopicName(name)
 }
 
-// replaceConfigEdit returns an edit that replaces a topic's configuration with t. The attribute "shard" is kept, because the server may
-// have set it.
-func replaceConfigEdit(t entry.Topic) TopicEdit {
-	return func(config *entry.Topic) (*entry.Topic, error) {
-		edited := t
-		edited.Attributes = withSigns(t.Attributes, config)
-		for name, value := range cmp.Or(config, &entry.Topic{}).Attributes {
-			_, kept := t.Attributes[name]
-			if a := topicAttributes[name]; !kept && name != entry.AttributeShard && (!a.fixed || value != a.values[0]) {
-				edited.Attributes["-"+name] = ""
-			}
+// Replacing returns t as the result of a [TopicEdit] that replaces all of a configuration, which is nil for a new topic. The attribute
+// "shard" is kept, because the server may have set it.
+func Replacing(config *entry.Topic, t entry.Topic) *entry.Topic {
+	edited := t
+	edited.Attributes = withSigns(t.Attributes, config)
+	for name, value := range cmp.Or(config, &entry.Topic{}).Attributes {
+		_, kept := t.Attributes[name]
+		if a := topicAttributes[name]; !kept && name != entry.AttributeShard && (!a.fixed || value != a.values[0]) {
+			edited.Attributes["-"+name] = ""
 		}
-		return &edited, nil
 	}
+	return &edited
 }
 
-func isDrained(t *entry.Topic) bool { return (t.ReadQueues == 0) != (t.WriteQueues == 0) }
+func (e NamedEdit) createsDrained() bool {
+	t, _ := e.Edit(nil)
+	return t != nil && (t.ReadQueues == 0) != (t.WriteQueues == 0)
+}
 
-func undrained(t entry.Topic) entry.Topic {
-	t.ReadQueues, t.WriteQueues = max(t.ReadQueues, 1), max(t.WriteQueues, 1)
-	return t
+// undrained returns the edit with at least one queue of each kind. REQUIRES: createsDrained.
+func (e NamedEdit) undrained() NamedEdit {
+	return NamedEdit{e.Name, func(*entry.Topic) (*entry.Topic, error) {
+		t, _ := e.Edit(nil)
+		t.ReadQueues, t.WriteQueues = max(t.ReadQueues, 1), max(t.WriteQueues, 1)
+		return t, nil
+	}}
 }
 
 // ConfineTopics restricts the topics that are on all shards to the given shards, so that the topics do not spread to a new shard.

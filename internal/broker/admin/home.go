@@ -53,14 +53,28 @@ func (a *Admin) assignHomeShard(t, old *entry.Topic, keepOrder bool) error {
 			shards = chosen
 		}
 		setHome(t, shards[crc32.ChecksumIEEE([]byte(t.Name))%uint32(len(shards))])
-	case deduplicates(t):
-		a.warnSeparateWindows(t.Name)
 	}
 	return nil
 }
 
-func (a *Admin) warnSeparateWindows(topic string) {
-	a.f.Store.Log.Warn("a topic deduplicates on each shard by itself: a send that is retried on another one is stored twice", "topic", topic)
+// checkOneWindow refuses a change after which a topic deduplicates and is written on several shards, unless that is so already. Each shard
+// knows only its own messages, and producers choose the shard.
+func (a *Admin) checkOneWindow(old *entry.Topic, after map[string]entry.Topic) error {
+	if !hasSeveralWindows(after) || hasSeveralWindows(old.Configs(a.allShards())) {
+		return nil
+	}
+	return refusal.New(refusal.Conflict, "topic %s cannot deduplicate while it is written on several shards, because a repeat may go to another shard: "+
+		"keep it on one, as with `metaq topic resize %[1]s --shards 1`", old.Name)
+}
+
+func hasSeveralWindows(configs map[string]entry.Topic) bool {
+	written, dedups := 0, false
+	for _, config := range configs {
+		if config.WriteQueues > 0 {
+			written, dedups = written+1, dedups || deduplicates(&config)
+		}
+	}
+	return dedups && written > 1
 }
 
 // PinTopics restricts to this shard the topics that would break if spread over more shards: ordered, compacted and deduplicated topics, and

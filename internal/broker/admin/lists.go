@@ -19,18 +19,37 @@ import (
 
 // PutTopicsOn is PutTopicOn for a list. If it refuses one topic, it changes none. An attribute without a sign, as RocketMQ exports it, is set.
 func (a *Admin) PutTopicsOn(ctx context.Context, topics []entry.Topic, only string) (warning string, err error) {
-	return a.putTopics(ctx, topics, only, false)
+	edits := make([]NamedEdit, len(topics))
+	for i, t := range topics {
+		edits[i] = NamedEdit{t.Name, func(config *entry.Topic) (*entry.Topic, error) {
+			edited := t
+			edited.Attributes = withSigns(t.Attributes, config)
+			return &edited, nil
+		}}
+	}
+	return a.putTopics(ctx, edits, only, false)
 }
 
-// putTopics implements PutTopicsOn and, if exact is set, DefineTopics.
-func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string, exact bool) (warning string, err error) {
+// NamedEdit is the edit of one topic of a list.
+type NamedEdit struct {
+	Name string
+	Edit TopicEdit
+}
+
+// putTopics implements PutTopicsOn and, if defines is set, DefineTopics.
+func (a *Admin) putTopics(ctx context.Context, topics []NamedEdit, only string, defines bool) (warning string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
 	if only, err = a.resolveShard(only); err != nil {
 		return "", err
 	}
+	for i, t := range topics {
+		if err := a.guard(ctx, t.Name, only, t.Edit); err != nil {
+			return "", withListIndex(err, i, len(topics), t.Name)
+		}
+	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	plan := topicPlan{rows: map[string]*entry.Topic{}, exact: exact}
+	plan := topicPlan{rows: map[string]*entry.Topic{}, defines: defines}
 	for i := range topics {
 		if err := a.addToPlan(ctx, &plan, topics[i], only); err != nil {
 			return "", withListIndex(err, i, len(topics), topics[i].Name)
@@ -55,31 +74,27 @@ type topicPlan struct {
 	created int                     // new topics
 	windows int                     // messages by which the deduplication windows grow
 	warning string
-	exact   bool // see DefineTopics
+	defines bool // see DefineTopics
 }
 
 // addToPlan validates a topic and adds it to the plan. The topics already in the plan count towards the limits.
 // REQUIRES: Registry.Changing.
-func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, only string) error {
-	check, edit := a.checkTopicName, func(config *entry.Topic) (*entry.Topic, error) {
-		edited := t
-		edited.Attributes = withSigns(t.Attributes, config)
-		return &edited, nil
-	}
-	if plan.exact {
-		check, edit = a.checkDefinedName, replaceConfigEdit(t)
+func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t NamedEdit, only string) error {
+	check := a.checkTopicName
+	if plan.defines {
+		check = a.checkDefinedName
 	}
 	if err := check(t.Name); err != nil {
 		return err
 	}
 	old := cmp.Or(plan.rows[t.Name], a.topicRow(t.Name))
-	if plan.exact && old == nil && isDrained(&t) { // only a topic that exists can be drained
-		if err := a.addToPlan(ctx, plan, undrained(t), only); err != nil {
+	if plan.defines && old == nil && t.createsDrained() { // only a topic that exists can be drained
+		if err := a.addToPlan(ctx, plan, t.undrained(), only); err != nil {
 			return err
 		}
 		old = plan.rows[t.Name]
 	}
-	change, warning, err := a.planTopic(ctx, t.Name, old, only, edit)
+	change, warning, err := a.planTopic(ctx, t.Name, old, only, t.Edit)
 	plan.warning = cmp.Or(plan.warning, warning)
 	if err != nil || change == nil {
 		return err

@@ -166,10 +166,8 @@ func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _
 	if _, ok := a.f.Store.Topic(topic); !ok {
 		return 0, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
-	if topic != message.TopicTransactionStale { // a purge dismisses the abandoned transactions
-		if err := cmp.Or(a.checkDeletable(topic), a.f.Branches.CheckUnused(topic)); err != nil {
-			return 0, err
-		}
+	if err := a.CheckPurge(topic); err != nil {
+		return 0, err
 	}
 	var topics []string
 	for _, c := range a.deletions(topic) {
@@ -185,6 +183,14 @@ func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _
 		return err
 	})
 	return messages, err
+}
+
+// CheckPurge returns why this shard would refuse to purge a topic, or nil.
+func (a *Admin) CheckPurge(topic string) error {
+	if topic == message.TopicTransactionStale { // a purge dismisses the abandoned transactions
+		return nil
+	}
+	return cmp.Or(a.checkDeletable(topic), a.f.Branches.CheckUnused(topic), a.f.Retention.CheckPurge(topic))
 }
 
 // RecoverArchive takes a step of [archiving.Service.Recover].

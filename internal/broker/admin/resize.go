@@ -115,7 +115,8 @@ func errResizing(topic string) error {
 	return refusal.New(refusal.Conflict, "topic %s is being resized: wait for that to end; `metaq topic show %[1]s` names the step", topic)
 }
 
-// checkQueueChange refuses other numbers of queues during a resize, whose next step would overwrite them. old is nil for a new topic.
+// checkQueueChange refuses other numbers of queues during a resize, whose next step would overwrite them, and queues that defeat
+// deduplication. old is nil for a new topic.
 func (a *Admin) checkQueueChange(old, row *entry.Topic) error {
 	if old == nil {
 		return nil
@@ -124,7 +125,7 @@ func (a *Admin) checkQueueChange(old, row *entry.Topic) error {
 	if _, busy := a.Resizing(old); busy && !maps.EqualFunc(old.Configs(a.allShards()), row.Configs(a.allShards()), sameQueues) {
 		return errResizing(old.Name)
 	}
-	return nil
+	return a.checkOneWindow(old, row.Configs(a.allShards()))
 }
 
 // AfterResize returns a topic with the queues that it has when its resize has ended. Without a resize it returns t.

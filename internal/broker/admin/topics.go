@@ -40,6 +40,9 @@ func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit
 	if only, err = a.resolveShard(only); err != nil {
 		return "", err
 	}
+	if err := a.guard(ctx, name, only, edit); err != nil {
+		return "", err
+	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditTopic(ctx, name)

@@ -74,9 +74,6 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 		}
 		row = *edited
 	}
-	if old != nil && len(configs) > 1 && deduplicates(edited) {
-		a.warnSeparateWindows(name)
-	}
 	return a.changeOf(ctx, old, &row, edited)
 }
 

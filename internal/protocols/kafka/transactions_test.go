@@ -516,3 +516,14 @@ func TestALeaderThatIsCutOffReportsNoOffsets(t *testing.T) {
 		require.NoError(t, r.nodes.WaitHealthy())
 	}
 }
+
+func TestAPurgeWaitsForAnOpenTransaction(t *testing.T) {
+	r := newRig(t, 1, nil)
+	c := r.dial().create("t", 1)
+	p := c.producer("transfer").send("t", "debit")
+	require.ErrorContains(t, r.api(http.MethodPost, "/topics/t/purge", nil, nil), "open Kafka transaction of transfer")
+	p.send("t", "credit").commit()
+	require.Equal(t, []string{"debit", "credit"}, c.readCommitted("t", 0))
+	require.NoError(t, r.api(http.MethodPost, "/topics/t/purge", nil, nil))
+	require.EqualValues(t, 2, c.fetch("t", 0, 2).LogStartOffset)
+}

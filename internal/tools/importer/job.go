@@ -141,6 +141,7 @@ func (j *job) definitions() (set definitions.Set) {
 
 func (im *Importer) define(ctx context.Context, r definitions.Request) ([]definitions.Change, error) {
 	var page manage.Page[definitions.Change]
+	r.Whole, r.Discard = true, true // the target follows the source
 	err := im.Target.Do(ctx, http.MethodPost, "/definitions", queryIf(r.DryRun, r), &page)
 	return page.Items, err
 }

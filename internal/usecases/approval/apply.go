@@ -83,7 +83,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 	if a.Revoked {
 		a.Findings = append(a.Findings, Finding{"revoked", "an operator has ended the last application", "only a person's decision"})
 	}
-	if a.Inherited && !a.Adopted && !s.mayReview(c, a) && s.reconfigures(&a.Request) {
+	if a.Inherited && !a.Adopted && !s.mayReview(c, a) && s.reconfigures(s.changedBy(a)) {
 		a.Findings = append(a.Findings, Finding{"adopted", "it changes the configuration of what was adopted, and others may depend on it", "its present queues, retention, rate limit and broadcast"})
 	}
 	if f := s.checkProducers(old, &a.Request); f != nil {

@@ -76,7 +76,7 @@ func wrongState(action string, a *Application) error {
 // grant approves an application. The topic or group is created first, so nothing is approved if that fails.
 func (s *Service) grant(ctx context.Context, c *broker.Caller, a *Application, rights Rights) error {
 	if !a.Adopted || !s.exists(a.Kind, a.Name) {
-		if err := s.provision(ctx, c, &a.Request); err != nil {
+		if err := s.provision(ctx, c, s.changedBy(a)); err != nil {
 			return err
 		}
 	}

@@ -158,6 +158,22 @@ func onBehalfOf(user string) *broker.Caller {
 	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Approval, User: cmp.Or(user, audit.Server), Role: admission.Operator}}
 }
 
+// changedBy returns the request of an application without the queues and the retention that were approved before. An operator may have
+// changed those since, and a request for something else must not undo that.
+func (s *Service) changedBy(a *Application) *Request {
+	r := a.Request
+	if a.Previous == nil || !s.exists(r.Kind, r.Name) {
+		return &r
+	}
+	if r.Queues == a.Previous.Queues {
+		r.Queues = 0
+	}
+	if r.RetentionHours == a.Previous.RetentionHours {
+		r.RetentionHours = 0
+	}
+	return &r
+}
+
 // provision creates or updates a topic or consumer group as the request specifies.
 func (s *Service) provision(ctx context.Context, c *broker.Caller, r *Request) error {
 	admin := s.b.Admin(onBehalfOf(c.User))

@@ -12,6 +12,8 @@ import (
 type Request struct {
 	Set
 	KeepExisting bool `json:"keep_existing,omitempty" doc:"Only create what is missing."`
+	Whole        bool `json:"whole,omitempty" doc:"What the entry of a topic leaves out returns to its default."`
+	Discard      bool `json:"discard,omitempty" doc:"Give up what is pending in the queues that are no longer read, and the messages that a shorter retention deletes."`
 	DryRun       bool `json:"dry_run,omitempty" doc:"Change nothing, and list all refusals."`
 }
 

@@ -24,18 +24,18 @@ type Topic struct {
 	Shards map[string]TopicSettings `json:"shards,omitempty" doc:"In place of the other fields. Shards that are not listed stay as they are."`
 }
 
-// TopicSettings is a topic on one shard.
+// TopicSettings is a topic on one shard. What it leaves out stays as it is, or has its default in a new topic.
 type TopicSettings struct {
 	Queues      *int32            `json:"queues,omitempty" doc:"For reading and writing, in each shard. Default: default-topic-queues."`
 	ReadQueues  *int32            `json:"read_queues,omitempty"`
 	WriteQueues *int32            `json:"write_queues,omitempty"`
 	Readable    *bool             `json:"readable,omitempty"`
 	Writable    *bool             `json:"writable,omitempty"`
-	Template    bool              `json:"template,omitempty" doc:"Producers may name it as the template of new topics."`
-	Ordered     bool              `json:"ordered,omitempty"`
-	MultiTag    bool              `json:"multi_tag,omitempty"`
-	SysFlag     int32             `json:"sys_flag,omitempty"`
-	Attributes  map[string]string `json:"attributes,omitempty"`
+	Template    *bool             `json:"template,omitempty" doc:"Producers may name it as the template of new topics."`
+	Ordered     *bool             `json:"ordered,omitempty"`
+	MultiTag    *bool             `json:"multi_tag,omitempty"`
+	SysFlag     *int32            `json:"sys_flag,omitempty"`
+	Attributes  map[string]string `json:"attributes,omitempty" doc:"An empty value removes one."`
 }
 
 // unless returns a pointer to value, or nil if value equals the default usual.
@@ -58,8 +58,9 @@ func orNil(attributes map[string]string) map[string]string {
 // SettingsOf describes the configuration of one shard.
 func SettingsOf(t *entry.Topic) TopicSettings {
 	s := TopicSettings{
-		Queues: new(t.ReadQueues), Readable: unless(true, t.Perm&permRead != 0), Writable: unless(true, t.Perm&permWrite != 0), Template: t.Perm&permTemplate != 0,
-		Ordered: t.Order, MultiTag: t.MultiTag, SysFlag: t.SysFlag, Attributes: orNil(t.Attributes),
+		Queues: new(t.ReadQueues), Readable: unless(true, t.Perm&permRead != 0), Writable: unless(true, t.Perm&permWrite != 0),
+		Template: unless(false, t.Perm&permTemplate != 0), Ordered: unless(false, t.Order), MultiTag: unless(false, t.MultiTag), SysFlag: unless(0, t.SysFlag),
+		Attributes: orNil(t.Attributes),
 	}
 	if t.ReadQueues != t.WriteQueues {
 		s.Queues, s.ReadQueues, s.WriteQueues = nil, new(t.ReadQueues), new(t.WriteQueues)
@@ -79,16 +80,32 @@ func TopicOf(row *entry.Topic) Topic {
 	return t
 }
 
-// Entry converts the settings to a topic entry. It is the inverse of SettingsOf.
-func (s *TopicSettings) Entry(name string, defaultQueues int32) entry.Topic {
-	queues := or(s.Queues, defaultQueues)
+// NewTopic returns the configuration of a topic whose settings name nothing.
+func NewTopic(queues int32) entry.Topic {
+	return entry.Topic{ReadQueues: queues, WriteQueues: queues, Perm: permRead | permWrite}
+}
+
+// NamesQueues reports whether the settings have a number of queues.
+func (s *TopicSettings) NamesQueues() bool {
+	return cmp.Or(s.Queues, s.ReadQueues, s.WriteQueues) != nil
+}
+
+// Apply returns a configuration with the fields that the settings name. For a [NewTopic], it is the inverse of SettingsOf.
+func (s *TopicSettings) Apply(old entry.Topic) entry.Topic {
 	t := entry.Topic{
-		Name: name, ReadQueues: or(s.ReadQueues, queues), WriteQueues: or(s.WriteQueues, queues), MultiTag: s.MultiTag, SysFlag: s.SysFlag, Order: s.Ordered,
-		Attributes: s.Attributes,
+		ReadQueues: or(s.ReadQueues, or(s.Queues, old.ReadQueues)), WriteQueues: or(s.WriteQueues, or(s.Queues, old.WriteQueues)),
+		MultiTag: or(s.MultiTag, old.MultiTag), SysFlag: or(s.SysFlag, old.SysFlag), Order: or(s.Ordered, old.Order), Attributes: map[string]string{},
 	}
-	for bit, on := range map[int32]bool{permRead: or(s.Readable, true), permWrite: or(s.Writable, true), permTemplate: s.Template} {
-		if on {
+	for bit, on := range map[int32]*bool{permRead: s.Readable, permWrite: s.Writable, permTemplate: s.Template} {
+		if or(on, old.Perm&bit != 0) {
 			t.Perm |= bit
+		}
+	}
+	maps.Copy(t.Attributes, old.Attributes)
+	for name, value := range s.Attributes {
+		t.Attributes[name] = value
+		if value == "" {
+			delete(t.Attributes, name)
 		}
 	}
 	return t

@@ -12,12 +12,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// FromTopicConfig describes a topic of RocketMQ.
+// FromTopicConfig describes a topic of RocketMQ, which names all fields.
 func FromTopicConfig(c *protocol.TopicConfig) TopicSettings {
-	return SettingsOf(&entry.Topic{
-		ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Perm: c.Perm, MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag,
-		Order: c.Order, Attributes: c.Attributes,
-	})
+	s := SettingsOf(&entry.Topic{ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Attributes: c.Attributes})
+	s.Readable, s.Writable, s.Template = new(c.Perm&permRead != 0), new(c.Perm&permWrite != 0), new(c.Perm&permTemplate != 0)
+	s.Ordered, s.MultiTag, s.SysFlag = new(c.Order), new(c.TopicFilterType == protocol.MultiTag), new(c.TopicSysFlag)
+	return s
 }
 
 // GroupEntry converts a group of RocketMQ.

@@ -74,8 +74,11 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 		return nil, err
 	}
 	r.Set = r.Stored()
-	d := definer{Service: m, admin: m.catalog.Admin(Definer(c)), request: &r, topics: map[string][]entry.Topic{}, named: map[string]bool{}}
-	d.planTopics()
+	d := definer{
+		Service: m, admin: m.catalog.Admin(Definer(c)).Counted(), request: &r,
+		topics: map[string][]admin.NamedEdit{}, named: map[string]bool{}, discarded: map[string][]string{},
+	}
+	d.planTopics(ctx)
 	d.planGroups()
 	if r.DryRun || len(d.changes) == 0 {
 		return d.changes, nil
@@ -85,6 +88,11 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 	}
 	err := d.store(ctx)
 	m.Settle(ctx)
+	if err == nil {
+		for topic, lines := range d.discarded {
+			m.auditDiscard(ctx, c, topic, lines)
+		}
+	}
 	return d.changes, WithDefaultReason(err, refusal.InvalidParameter)
 }
 
@@ -112,9 +120,10 @@ type definer struct {
 	named   map[string]bool // kind/name of the definitions so far
 	pop     map[string]map[string]int32
 
-	changes []definitions.Change
-	topics  map[string][]entry.Topic // by shard; "" stands for all
-	groups  []definitions.Group
+	changes   []definitions.Change
+	topics    map[string][]admin.NamedEdit // by shard; "" stands for all
+	discarded map[string][]string          // what is pending, by topic
+	groups    []definitions.Group
 }
 
 // recordChange adds a change to the result, and reports whether it is to be stored. before is nil for a new topic or group.
@@ -141,7 +150,7 @@ func (d *definer) checkOnce(kind, name string) error {
 	return nil
 }
 
-func (d *definer) planTopics() {
+func (d *definer) planTopics(ctx context.Context) {
 	created := 0
 	for _, t := range d.request.Topics {
 		byShard, err := t.Shards, d.checkOnce("topic", t.Name)
@@ -164,7 +173,7 @@ func (d *definer) planTopics() {
 				before = definitions.Topic{Name: t.Name, TopicSettings: definitions.SettingsOf(&config)}
 			}
 			if before == nil || !d.request.KeepExisting {
-				d.planTopic(new(byShard[shard]).Entry(t.Name, d.catalog.Config().DefaultQueues), shard, before, created)
+				d.planTopic(ctx, d.editOf(t.Name, byShard[shard], exists && shard == ""), shard, before, created)
 			}
 		}
 		if !exists {
@@ -173,14 +182,44 @@ func (d *definer) planTopics() {
 	}
 }
 
-func (d *definer) planTopic(t entry.Topic, shard string, before any, created int) {
+// editOf returns the edit for the entry of a topic. With onAll, the topic exists and the entry names no shard.
+func (d *definer) editOf(name string, settings definitions.TopicSettings, onAll bool) admin.NamedEdit {
+	row, _ := d.catalog.CatalogTopic(name)
+	return admin.NamedEdit{Name: name, Edit: func(old *entry.Topic) (*entry.Topic, error) {
+		base := definitions.NewTopic(d.catalog.Config().DefaultQueues)
+		switch {
+		case d.request.Whole:
+		case old != nil:
+			base = *old
+		case onAll && !settings.NamesQueues(): // the topic gets no further shard
+			return nil, nil
+		case onAll:
+			base = row.Any()
+		}
+		return admin.Replacing(old, settings.Apply(base)), nil
+	}}
+}
+
+func (d *definer) planTopic(ctx context.Context, t admin.NamedEdit, shard string, before any, created int) {
 	var after any
+	var lost []string
 	stored, err := d.admin.CheckTopic(t, shard, created)
 	if err == nil {
 		after = definitions.TopicOf(stored)
+		if old, configs := d.admin.Preview(t.Name, shard, t.Edit); old != nil {
+			lost, err = d.checkLoss(ctx, old, d.cutsBetween(old, configs), d.request.Discard)
+			err = withNextInText(err)
+			if added, _ := t.Edit(nil); added == nil && old.Shards != nil { // each shard keeps its own queues
+				after = definitions.TopicOf(&entry.Topic{Name: t.Name, Shards: configs})
+			}
+		}
 	}
 	if d.recordChange(definitions.Change{Kind: "topic", Name: t.Name, Shard: shard}, before, after, err) {
 		d.topics[shard] = append(d.topics[shard], t)
+		last := &d.changes[len(d.changes)-1]
+		for _, line := range lost {
+			last.Details, d.discarded[t.Name] = append(last.Details, "discards "+line), append(d.discarded[t.Name], line)
+		}
 	}
 }
 

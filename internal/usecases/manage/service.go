@@ -52,6 +52,7 @@ type Service struct {
 // New creates a service, and adds its operations to the router.
 func New(router *leader.Router, o Options) *Service {
 	m := &Service{opts: o, router: router, catalog: router.Catalog(), changing: make(chan struct{}, 1)}
+	m.catalog.SetGuard(m.refuseLoss)
 	for _, define := range handlers {
 		define(m)
 	}

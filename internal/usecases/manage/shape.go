@@ -7,16 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
-	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
-	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
@@ -177,126 +173,4 @@ func (m *Service) groupsOf(ctx context.Context, topic string) (groups []string, 
 		}
 	}
 	return groups, err
-}
-
-// guard runs a change that removes part of a topic. It refuses while data is pending there, unless the caller discards the data; the audit
-// trail then lists what was discarded.
-func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, cuts []map[string]shardCut, discard bool, change func() error) error {
-	var lines []string
-	drains := false
-	for _, some := range cuts {
-		p, err := m.plan(ctx, t, some, false)
-		switch {
-		case refusal.Is(err, refusal.Unsupported): // a leader of an older release cannot count
-		case err != nil && discard:
-			lines = append(lines, "not counted: "+err.Error())
-		case err != nil:
-			return err
-		default:
-			lines = append(lines, p.Lines()...)
-			drains = drains || slices.ContainsFunc(p.Pending, func(one Pending) bool { return one.Kind != PendingExpired && one.Kind != PendingBinding })
-		}
-	}
-	if len(lines) == 0 {
-		return change()
-	}
-	if !discard {
-		next := "to give all this up, repeat the change with discard (--discard)"
-		if drains {
-			next = "`metaq topic resize --drain` removes queues when they are consumed; " + next
-		}
-		return &refusal.Error{
-			Reason: refusal.Conflict, Text: fmt.Sprintf("topic %s would lose what is still pending: %s", names.ShownTopic(t.Name), strings.Join(lines, "; ")),
-			Next: next,
-		}
-	}
-	err := change()
-	if err == nil {
-		_, auditErr := auditDiscardOp.On(ctx, m, c, m.Control(), Named[[]string]{t.Name, lines})
-		if auditErr != nil {
-			m.opts.Throttled.Warn("the audit trail lacks what a change has discarded", "topic", t.Name, "pending", lines, "error", auditErr)
-		}
-	}
-	return err
-}
-
-var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in Named[[]string]) (none struct{}, _ error) {
-	s.Audit.RecordCompleted(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
-	return none, nil
-})
-
-// cuts returns what a change takes by fewer read queues, by a shorter retention of a topic that outlives the log, and by no longer
-// keeping unconsumed messages.
-func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shardCut) {
-	if read := cmp.Or(ch.ReadQueues, ch.Queues); read != nil {
-		fewer, table := m.cutsOf(t, ch.Shard, shardCut{From: *read}), partitions.Of(m.catalog.Records, t)
-		maps.DeleteFunc(fewer, func(shard string, _ shardCut) bool {
-			own, _ := t.On(shard)
-			return ch.keepsPartitions(&own, table)
-		})
-		cuts = append(cuts, fewer)
-	}
-	text, changes := ch.Attributes[entry.AttributeRetentionTime]
-	keep, before := m.catalog.Config().RetentionTime, entry.RetentionTime(t.Any().Attributes)
-	if text != "" {
-		keep = parseRetention(text)
-	}
-	if c := m.catalog.Config(); changes && (keep > 0 || text == "") && c.Outlasts(before) && (before == entry.Forever || keep < before) {
-		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{Older: cmp.Or(keep, entry.Forever), Logged: !c.Outlasts(keep)}))
-	}
-	if value, changes := ch.Attributes[entry.AttributeUnconsumed]; changes && (value == "" || value == entry.DeleteUnconsumed) {
-		cuts = append(cuts, ch.unconsumedCuts(m, t))
-	}
-	return cuts
-}
-
-// unconsumedCuts returns what retention takes from the shards on which a topic ceases to keep its unconsumed messages.
-func (ch *TopicChange) unconsumedCuts(m *Service, t *entry.Topic) map[string]shardCut {
-	cuts, c := map[string]shardCut{}, m.catalog.Config()
-	for shard, own := range t.Configs(m.shards()) {
-		was, becomes := own.Attributes[entry.AttributeUnconsumed], ch.Attributes[entry.AttributeUnconsumed]
-		if was == becomes || was == entry.DeleteUnconsumed || cmp.Or(ch.Shard, shard) != shard {
-			continue
-		}
-		after := maps.Clone(own.Attributes)
-		maps.Copy(after, ch.Attributes)
-		keep := parseRetention(after[entry.AttributeRetentionTime])
-		if after[entry.AttributeRetentionTime] == entry.RetentionForever {
-			keep = entry.Forever
-		}
-		cut := shardCut{Older: cmp.Or(keep, c.RetentionTime, entry.Forever), Logged: !c.Outlasts(keep), Unfinished: true}
-		if entry.LimitsSize(after) { // any of them may be beyond that size
-			cut.Older = time.Nanosecond
-		}
-		cuts[shard] = cut
-	}
-	return cuts
-}
-
-// parseRetention parses a retention time. It returns 0 for unlimited retention, and for an invalid value, which the change refuses later.
-func parseRetention(text string) time.Duration {
-	keep, _ := units.ParseDuration(text)
-	return keep
-}
-
-// Purged is the result of a purge.
-type Purged struct {
-	Messages int64 `json:"messages" doc:"That were deleted."`
-}
-
-var purgeOp = Define("purge-topic", func(ctx context.Context, s Shard, name string) (int64, error) {
-	return s.admin().PurgeTopic(ctx, name)
-})
-
-// PurgeTopic deletes the stored messages of a topic on all shards. The topic and the offsets of its groups stay. It fails if a shard does not answer,
-// although the others have deleted theirs.
-func (m *Service) PurgeTopic(ctx context.Context, c *broker.Caller, name string) (p Purged, _ error) {
-	if err := m.Admit(c, admission.Delete, admission.Topic.Named(name)); err != nil {
-		return p, err
-	}
-	counts, missing, err := purgeOp.ofTopic(ctx, m, c, name, name)
-	for _, n := range counts {
-		p.Messages += n
-	}
-	return p, RequireAll(missing, err)
 }

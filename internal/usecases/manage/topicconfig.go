@@ -46,7 +46,7 @@ type TopicChange struct {
 	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"128" doc:"An empty value removes one. message.type is the type of the topic: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE or MIXED."`
 	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
-	Discard     bool              `json:"discard,omitempty" cbor:"-" doc:"Give up what is pending in the queues that are no longer read, and the messages beyond the log that a shorter retention deletes."`
+	Discard     bool              `json:"discard,omitempty" cbor:"-" doc:"Give up what is pending in the queues that are no longer read, and the messages that a shorter retention deletes."`
 }
 
 // NewTopic is a topic that is to be created.
@@ -76,7 +76,7 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 
 // store edits a topic on the shards that the change is for, and returns the result.
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
-	remark, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
+	remark, err := s.admin().Counted().EditTopic(ctx, name, ch.Shard, edit)
 	if err != nil {
 		return TopicConfig{}, WithDefaultReason(err, refusal.InvalidParameter)
 	}
@@ -127,22 +127,27 @@ var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Sha
 	if err != nil {
 		return TopicConfig{}, err
 	}
-	table, kept := partitions.Of(s.Records, &current), false
-	result, err := in.Request.store(ctx, s, in.Name, func(old *entry.Topic) (t *entry.Topic, err error) {
-		if old == nil {
-			return t, nil
-		}
-		change := in.Request
-		if change.keepsPartitions(old, table) {
-			change.ReadQueues, kept = &old.ReadQueues, true
-		}
-		return change.apply(*old)
-	})
+	kept := false
+	result, err := in.Request.store(ctx, s, in.Name, in.Request.update(partitions.Of(s.Records, &current), &kept))
 	if err == nil && kept {
 		result.Note = strings.TrimPrefix(result.Note+"; the further read queues stay, because they are partitions that Kafka's clients know", "; ")
 	}
 	return result, err
 })
+
+// update returns the edit of a topic that exists. It sets kept if a shard keeps further read queues.
+func (ch *TopicChange) update(table partitions.Table, kept *bool) admin.TopicEdit {
+	return func(old *entry.Topic) (t *entry.Topic, err error) {
+		if old == nil {
+			return t, nil
+		}
+		change := *ch
+		if change.keepsPartitions(old, table) {
+			change.ReadQueues, *kept = &old.ReadQueues, true
+		}
+		return change.apply(*old)
+	}
+}
 
 // keepsPartitions reports whether a change leaves a shard more read queues than Queues says. A topic that gets more write queues is growing,
 // so it must not lose the partitions that only Kafka's producers write to, such as those that came from a removed shard.
@@ -156,9 +161,9 @@ func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string
 		return result, err
 	}
 	var cuts []map[string]shardCut
-	t, exists := m.catalog.CatalogTopic(name)
-	if _, busy := m.catalog.Admin(resizer).Resizing(&t); exists && (!busy || cmp.Or(ch.ReadQueues, ch.Queues) == nil) { // else the leader refuses
-		cuts = ch.cuts(m, &t)
+	t, _ := m.catalog.CatalogTopic(name)
+	if old, after := m.catalog.Admin(c).Preview(name, ch.Shard, ch.update(partitions.Of(m.catalog.Records, &t), new(bool))); old != nil {
+		cuts = m.cutsBetween(old, after)
 	}
 	err := m.guard(ctx, c, &t, cuts, ch.Discard, func() (err error) {
 		result, err = updateTopicOp.On(ctx, m, c, m.Control(), Named[TopicChange]{name, ch})

@@ -62,6 +62,8 @@ type Definitions struct {
 type DefineRequest struct {
 	Definitions
 	KeepExisting bool `json:"keep_existing,omitempty" doc:"Only create what is missing."`
+	Whole        bool `json:"whole,omitempty" doc:"What the entry of a topic leaves out returns to its default."`
+	Discard      bool `json:"discard,omitempty" doc:"Give up what is pending in the queues that are no longer read, and the messages that a shorter retention deletes."`
 	DryRun       bool `json:"dry_run,omitempty" doc:"Change nothing, and list all refusals."`
 }
 
@@ -117,11 +119,13 @@ func (s *Service) Definitions(c *broker.Caller) (d Definitions, err error) {
 
 // Define applies definitions, and returns the changes. If one definition is refused, nothing changes. It runs on the control shard's leader.
 func (s *Service) Define(ctx context.Context, c *broker.Caller, r *DefineRequest) ([]definitions.Change, error) {
-	base := definitions.Request{Set: r.Stored(), KeepExisting: r.KeepExisting, DryRun: r.DryRun}
+	base := definitions.Request{Set: r.Stored(), KeepExisting: r.KeepExisting, Whole: r.Whole, Discard: r.Discard, DryRun: r.DryRun}
 	if len(r.Queues)+len(r.Exchanges)+len(r.Bindings) == 0 {
 		return s.opts.Manage.Define(ctx, c, base)
 	}
-	changes, err := s.opts.Manage.Define(ctx, c, definitions.Request{Set: base.Set, KeepExisting: r.KeepExisting, DryRun: true})
+	trial := base
+	trial.DryRun = true
+	changes, err := s.opts.Manage.Define(ctx, c, trial)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +254,7 @@ func (d *definer) checkCreation(q *Queue, hasTopic bool) error {
 	case err != nil:
 		return err
 	case !hasTopic:
-		_, err = admin.CheckTopic(d.newTopic(q, nil), "", d.created["topic"])
+		err = admin.CheckNewTopic(d.newTopic(q, nil), d.created["topic"])
 		d.created["topic"]++
 	case q.Settings.MaxPriority > 0 && t.Attributes[sending.AttributeMessageType] != sending.TypePriority:
 		return refusal.New(refusal.Conflict, "it has priorities, and its topic has none: remove the topic and the group from the file")

@@ -62,6 +62,7 @@ func newImport() *cobra.Command {
 		Example: "  metaq definitions import metaq.yaml --dry-run\n  metaq definitions import store/config/topics.json\n  metaq definitions import definitions.json",
 	}
 	dryRun := cli.DryRunFlag(cmd)
+	discard := cmd.Flags().Bool("discard", false, "give up the pending messages that fewer queues or a shorter retention would lose")
 	renamed := cmd.Flags().StringToString("rename-shard", nil, "`OLD=NEW`: put what the file has on one shard on another")
 	host := cmd.Flags().String("vhost", "", "`NAME` of the virtual host, for RabbitMQ's export of a single one (default: the one that the file names)")
 	cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
@@ -77,7 +78,7 @@ func newImport() *cobra.Command {
 		case *host != "":
 			err = cli.Usagef("--vhost is for RabbitMQ's files, and %s is none", c.Args[0])
 		default:
-			p, err = makePlan(ctx, c, &f)
+			p, err = makePlan(ctx, c, &f, *discard)
 		}
 		if err != nil {
 			return err

@@ -77,10 +77,10 @@ func planRabbitMQ(ctx context.Context, api apiclient.Doer, f *rabbitfile.File, h
 }
 
 // makePlan computes a plan without changing the server. Each step comes after the steps that it depends on.
-func makePlan(ctx context.Context, api apiclient.Doer, f *file) (_ *plan, err error) {
+func makePlan(ctx context.Context, api apiclient.Doer, f *file, discard bool) (_ *plan, err error) {
 	f.Set = f.Stored()
 	p := &plan{api: api}
-	if err := p.check(ctx, "/definitions", queues.DefineRequest{Definitions: f.Definitions, DryRun: true}); err != nil {
+	if err := p.check(ctx, "/definitions", queues.DefineRequest{Definitions: f.Definitions, Discard: discard, DryRun: true}); err != nil {
 		return nil, err
 	}
 	var environment approval.Environment
@@ -93,7 +93,7 @@ func makePlan(ctx context.Context, api apiclient.Doer, f *file) (_ *plan, err er
 	isBase := func(c definitions.Change) bool { return c.Kind == "topic" || c.Kind == "group" }
 	changesRouting := slices.ContainsFunc(p.Changes, func(c definitions.Change) bool { return !isBase(c) })
 	if slices.ContainsFunc(p.Changes, isBase) {
-		p.Then("topics and groups", p.post("/definitions", definitions.Request{Set: f.Set}))
+		p.Then("topics and groups", p.post("/definitions", definitions.Request{Set: f.Set, Discard: discard}))
 	}
 	for _, a := range f.Access {
 		p.planAccount(a)

@@ -3,6 +3,7 @@ package retention
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -50,6 +51,9 @@ func (s *Service) Purge(ctx context.Context, topics []string, actor string) (mes
 		if len(trim.Items) == 0 {
 			continue
 		}
+		if err := s.CheckPurge(topic); err != nil { // after the ends were read, so no transaction has records on both sides of them
+			return 0, err
+		}
 		trims = append(trims, trim)
 		if t.Compacted() { // older releases do not trim such a topic
 			if err := s.store.RequireFormat(ctx, entry.FormatRetention); err != nil {
@@ -61,6 +65,23 @@ func (s *Service) Purge(ctx context.Context, topics []string, actor string) (mes
 		return 0, nil
 	}
 	return messages, s.TrimTo(ctx, trims...)
+}
+
+// CheckPurge refuses to purge a topic in which an open Kafka transaction has records. Its commit would deliver only the others.
+func (s *Service) CheckPurge(topic string) error {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	for t := range s.store.Transactions.All() {
+		for q := range t.Queues() {
+			if q.Topic == topic {
+				return &refusal.Error{
+					Reason: refusal.Conflict, Text: "topic " + names.ShownTopic(topic) + " has records of the open Kafka transaction of " + t.ID + ", which a purge would split",
+					Next: "stop its producer or wait for the transaction, or end it with `metaq txn kafka abort`",
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // TrimTo stores commands in one entry, and warns of the groups that lose messages by them.
