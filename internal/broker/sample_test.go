@@ -134,11 +134,10 @@ func TestSampleOfAFIFOGroup(t *testing.T) {
 
 func TestSampleTellsOfRetriesAndDeadLetters(t *testing.T) {
 	s := newSampled(t)
-	s.send("T", 1)
+	s.send("T", 3)
 	c := s.join("T")
-	position := s.pull(c, 0)[0].Position
-	for _, pause := range []time.Duration{time.Hour, time.Second, time.Minute} {
-		require.NoError(t, s.SendBack(t.Context(), c, &retries.Request{Group: "G", Position: position}))
+	for i, pause := range []time.Duration{time.Hour, time.Second, time.Minute} {
+		require.NoError(t, s.SendBack(t.Context(), c, &retries.Request{Group: "G", Position: s.pull(c, message.QueueOffset(i))[0].Position}))
 		s.wait(pause)
 	}
 	g := s.group()

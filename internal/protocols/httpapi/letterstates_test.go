@@ -109,6 +109,25 @@ func TestALetterThatCannotBeSentStaysNew(t *testing.T) {
 	require.Equal(t, []string{"it names no topic"}, bodies(all[deadletters.DeadLetter](r, "/dead-letters/G")))
 }
 
+func TestAResendNamesWhatItHasLeftOut(t *testing.T) {
+	t.Parallel()
+	r := start(t)
+	r.fill(2)
+	r.kill()
+	unknown := deadletters.DeadLetter{}
+	known := all[deadletters.DeadLetter](r, "/dead-letters/G")[0]
+	unknown.Ref = manage.Ref{Shard: known.Shard, Position: known.Position + 1}
+	done := r.resend(selection(known, unknown))
+	require.Equal(t, []int64{1, 1}, []int64{done.Sent, done.Failed})
+	require.Contains(t, done.Problem, "1 of the selected dead letters do not exist")
+
+	r.do("DELETE /topics/T", "")
+	done = r.resend("{}")
+	require.Equal(t, []int64{0, 1}, []int64{done.Sent, done.Failed})
+	require.Contains(t, done.Problem, "has no topic T")
+	require.Len(t, all[deadletters.DeadLetter](r, "/dead-letters/G"), 1, "the letter stays new")
+}
+
 func TestAStepThatIsRepeatedSendsNothingTwice(t *testing.T) {
 	t.Parallel()
 	r := start(t)

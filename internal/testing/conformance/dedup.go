@@ -172,9 +172,8 @@ func (s suite) TestRetriesAreNoDuplicates(t *testing.T) {
 	r, c := s.start(t, options{config: quickLevels})
 	r.makeWith("T", 1, "+dedup=unique-key")
 	a := c.stored("T", 0, "again", props("UNIQ_KEY", "K"))
-	for range 2 {
-		require.NoError(t, c.sendBack("G", a.Positions[0], 1))
-	}
+	require.NoError(t, c.sendBack("G", a.Positions[0], 1))
+	require.NoError(t, c.sendBack("G", c.await("%RETRY%G", 0, 0).Position, 1))
 	eventually(t, func() bool { return len(c.read("%RETRY%G", 0, 0)) == 2 }, "both copies come")
 }
 

@@ -311,5 +311,5 @@ func (s suite) TestASendBackRetriesOnlyTheMessageThatItNames(t *testing.T) {
 	for _, id := range []string{"0A0000010001", string(message.AppendOffsetID(nil, formerLeader, at)), ""} {
 		require.NoError(t, giveUp(id))
 	}
-	require.Equal(t, int64(3), r.high("%DLQ%G", 0))
+	require.Equal(t, int64(1), r.high("%DLQ%G", 0), "the later ones are repeats")
 }

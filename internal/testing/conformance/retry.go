@@ -56,19 +56,42 @@ func (s suite) TestAMessageThatIsSentBackComesAgain(t *testing.T) {
 func (s suite) TestASendBackSaysWhenOrNever(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: quickLevels})
 	r.makeGroup("G", nil)
-	c.mustSend("T", 0, "x", "")
+	c.fill("T", 0, 3, "x")
 	first := c.await("T", 0, 0)
 	for i, test := range []struct {
 		level int32
 		want  string
 	}{{1, "1"}, {18, "18"}, {99, "99"}} {
-		require.NoError(t, c.sendBack("G", first.Position, test.level))
+		require.NoError(t, c.sendBack("G", c.await("T", 0, int64(i)).Position, test.level))
 		require.Equal(t, test.want, properties(c.await("%RETRY%G", 0, int64(i)))["DELAY"])
 	}
 	require.NoError(t, c.sendBack("G", first.Position, -1))
 	dead := c.await("%DLQ%G", 0, 0)
 	require.Equal(t, "x", string(dead.Body), "never: it goes to the dead letters")
 	require.Equal(t, "GIVEN_UP", properties(dead)["DLQ_REASON"])
+}
+
+// A consumer that ends between its send-back and its commit sends the message back again.
+func (s suite) TestARepeatedSendBackMakesNoSecondCopyUnlessTheGroupWasReset(t *testing.T) {
+	r, c := s.start(t, options{queues: 1, config: quickLevels})
+	for _, group := range []string{"G", "other"} {
+		r.makeGroup(group, func(g *entry.Group) { g.RetryMaxTimes = 0 }) // a dead letter is stored before the answer
+	}
+	c.mustSend("T", 0, "x", "")
+	c.commit("G", "T", 0, 0)
+	at := c.await("T", 0, 0).Position
+	for range 3 {
+		require.NoError(t, c.sendBack("G", at, 0))
+	}
+	require.EqualValues(t, 1, r.high("%DLQ%G", 0))
+	require.NoError(t, c.sendBack("other", at, 0))
+	require.EqualValues(t, 1, r.high("%DLQ%other", 0))
+
+	c.commit("G", "T", 0, 1)
+	c.awaitCommitted("G", "T", 0, 1)
+	require.NoError(t, r.reset("G", "T", 0, 0))
+	require.NoError(t, c.sendBack("G", at, 0))
+	require.EqualValues(t, 2, r.high("%DLQ%G", 0), "a replayed message gets its attempts anew")
 }
 
 // C063, C069: the limit of attempts, and dead letters.
@@ -150,11 +173,10 @@ func (s suite) TestC067RetryCopiesGoWhereTheyAreConsumed(t *testing.T) {
 		r, c := s.start(t, options{queues: 1, config: quickLevels})
 		r.makeGroup("G", func(g *entry.Group) { g.RetryQueues = int32(test.group) })
 		r.makeTopic("%RETRY%G", test.topic)
-		c.mustSend("T", 0, "x", "")
-		at := c.await("T", 0, 0).Position
 		const copies = 30
-		for range copies {
-			require.NoError(t, c.sendBack("G", at, 1))
+		c.fill("T", 0, copies, "x")
+		for i := range int64(copies) {
+			require.NoError(t, c.sendBack("G", c.await("T", 0, i).Position, 1))
 		}
 		eventually(t, func() bool {
 			n := 0

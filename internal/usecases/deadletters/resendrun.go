@@ -3,6 +3,7 @@ package deadletters
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -174,9 +175,14 @@ func failResend(err error) func(*resendJob) {
 }
 
 func (j *resendJob) finish() {
+	if j.State != ResendRunning {
+		return
+	}
 	j.end(ResendDone)
-	if j.State == ResendDone {
-		j.Examined = j.Total
+	j.Examined = j.Total
+	if left := j.Total - j.Sent - j.Failed; len(j.Positions) > 0 && left > 0 {
+		j.Failed += left
+		j.Problem = fmt.Sprintf("%d of the selected dead letters do not exist, or do not have the requested state or match the filter", left)
 	}
 }
 

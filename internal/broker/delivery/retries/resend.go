@@ -145,6 +145,10 @@ func (s *Service) ensureResendTopic(ctx context.Context, group, topic string, le
 		_, err := s.registry.EnsureRetry(ctx, group, message.RetryTopic(group))
 		return message.RetryTopic(group), err
 	}
+	if _, exists := s.store.Topic(topic); !exists { // consumers pop the retries together with their topic
+		return "", refusal.New(refusal.InvalidParameter, "shard %s has no topic %.255s, without which group %s cannot receive its dead letters: create it, and send them again",
+			s.store.Config().Name, topic, group)
+	}
 	name := message.PopRetryTopicV2(group, topic)
 	if len(name) > message.MaxLongTopic {
 		return "", refusal.New(refusal.InvalidParameter, "group %s has no retries in topic %s: their topic's name would exceed %d bytes", group, topic, message.MaxLongTopic)

@@ -32,6 +32,7 @@ type Service struct {
 	letters  *letters.Ledger
 	breakers *breaker.Service
 	reports  reports
+	stored   sendBacks
 }
 
 // New makes the service.
@@ -112,11 +113,15 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	}
 	r.Report = cmp.Or(r.Report, s.Pending(r.Group, uniqueKey(&rec)))
 	rec.Properties = failure.Annotate(rec.Properties, r.Report.Error)
-	if r.DelayLevel < 0 || r.Report.After < 0 {
-		return s.sendToDLQ(ctx, r, &rec, sending.GivenUp)
-	}
-	return s.retry(ctx, r, &g, &retry, &rec)
+	return s.storeOnce(r, &g, &rec, func() error {
+		if r.givesUp() {
+			return s.sendToDLQ(ctx, r, &rec, sending.GivenUp)
+		}
+		return s.retry(ctx, r, &g, &retry, &rec)
+	})
 }
+
+func (r *Request) givesUp() bool { return r.DelayLevel < 0 || r.Report.After < 0 }
 
 // retry stores the next attempt of a failed message, or a dead letter after the last one. No attempt is counted while a circuit breaker
 // blocks the group.

@@ -22,6 +22,7 @@ type Table struct {
 	coming  []int64                       // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
 	ending  []uint32                      // atomic: not 0 if the end of the pending reset was announced
 	reset   uint64                        // see Reset
+	rewound uint64                        // see View.Rewound
 	fences  map[int32]*entry.Fence        // by queue; nil while there are none
 	stated  map[int32]*entry.StatedCommit // likewise
 	dirty   bool
@@ -107,14 +108,15 @@ type key struct{ group, topic string }
 
 // View is the table of offsets of all groups.
 type View struct {
-	groups map[string]map[string]*Table // group → topic → offsets
-	topics map[string]map[string]*Table // the same by topic and then by group
-	tables int                          // so many
-	dirty  map[key]struct{}
-	gone   map[key]struct{}
-	fenced map[queueKey]struct{} // changed or gone since the last checkpoint
-	resets uint64                // that bind, folded so far
-	parsed entry.RawOffsets      // of the command that is being folded
+	groups           map[string]map[string]*Table // group → topic → offsets
+	topics           map[string]map[string]*Table // the same by topic and then by group
+	tables           int                          // so many
+	dirty            map[key]struct{}
+	gone             map[key]struct{}
+	fenced           map[queueKey]struct{} // changed or gone since the last checkpoint
+	resets           uint64                // that bind, folded so far
+	rewinds, removed uint64                // see Rewound
+	parsed           entry.RawOffsets      // of the command that is being folded
 
 	restated      map[queueKey]struct{} // as fenced, for the stated commits
 	metadataBytes int
@@ -130,6 +132,14 @@ func New() *View {
 
 // Of finds the offsets of a group in a topic; nil when there are none. Names may alias anything.
 func (v *View) Of(group, topic []byte) *Table { return v.groups[string(group)][string(topic)] }
+
+// Rewound returns a number that changes, within this process, whenever offsets of a group in a topic may have moved back.
+func (v *View) Rewound(group, topic string) uint64 {
+	if t := v.Named(group, topic); t != nil {
+		return max(t.rewound, v.removed)
+	}
+	return v.removed
+}
 
 // Named is Of for names that are strings.
 func (v *View) Named(group, topic string) *Table { return v.groups[group][topic] }
@@ -209,6 +219,10 @@ func (v *View) foldOffsets(c entry.Raw) (err error) {
 		}
 	}
 	t := v.changing(o.Group, o.Topic)
+	if c.Kind == entry.KindResetOffsets {
+		v.rewinds++
+		t.rewound = v.rewinds
+	}
 	if o.Pending {
 		v.resets++
 		t.reset = v.resets
@@ -308,6 +322,8 @@ func (v *View) remove(k key) {
 		v.setStated(topics[k.topic], queue, nil)
 	}
 	delete(topics, k.topic)
+	v.rewinds++
+	v.removed = v.rewinds
 	v.tables--
 	if len(topics) == 0 {
 		delete(v.groups, k.group)

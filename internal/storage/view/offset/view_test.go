@@ -190,7 +190,7 @@ func TestOffsetsAreLoadedAsTheyWereFolded(t *testing.T) {
 		checkpoint(t, s, v)
 		for _, topics := range v.groups {
 			for _, table := range topics {
-				table.reset = 0 // it counts in one process only
+				table.reset, table.rewound = 0, 0 // they count in one process only
 			}
 		}
 		require.Equal(t, v.groups, load(t, s).groups)
