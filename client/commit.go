@@ -24,7 +24,7 @@ func (m *groupMember) commitOffsets(ctx context.Context) {
 		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout)
 		err := l.commitOffset(try)
 		cancel()
-		if err != nil && !l.fetched.Stopped() {
+		if err != nil && !l.fetched.Stopped() && !errors.Is(err, ignoredCommitError{}) {
 			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
 		}
 	}
@@ -59,6 +59,9 @@ func (l *assignedQueue) commitFinalOffset() error {
 	if errors.Is(err, remoting.ErrClosed) { // the server may have restarted, which only the next use of the connection shows
 		err = l.commitOffsetLocked(ctx, true)
 	}
+	if errors.Is(err, ignoredCommitError{}) { // the server's offset counts
+		return nil
+	}
 	return err
 }
 
@@ -90,12 +93,22 @@ func (l *assignedQueue) commitOffsetLocked(ctx context.Context, last bool) error
 		l.committedEpoch = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
-	if stored { // if the server ignored the offset, the next commit sends it again, even if no new message arrives
-		l.recordCommittedOffset(at, link)
-		l.committedEpoch = s.Epoch
+	if !stored { // the next commit sends the offset again, even if no new message arrives
+		return fmt.Errorf("commit %v: %w", l.queue, ignoredCommitError{})
 	}
+	l.recordCommittedOffset(at, link)
+	l.committedEpoch = s.Epoch
 	return nil
 }
+
+// ignoredCommitError is [ErrLost] for a queue that the member keeps.
+type ignoredCommitError struct{}
+
+func (ignoredCommitError) Error() string {
+	return "the server has moved the group's offset, after a reset or a loss, and ignores this commit"
+}
+
+func (ignoredCommitError) Unwrap() error { return ErrLost }
 
 // recordCommittedOffset remembers a committed offset and the broker connection that was in use at the time.
 func (l *assignedQueue) recordCommittedOffset(at int64, link *cluster.Link) {

@@ -47,7 +47,7 @@ func TestACommitThatTheServerHasIgnoredIsRepeated(t *testing.T) {
 	l := puller(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.FromFirst(), client.ManualCommit())
 	polled(t, l, 2)
 	srv.Inject(metaqtest.Fault{Request: protocol.ReqUpdateConsumerOffset, Times: 1, Remark: "the offset was not stored"})
-	require.NoError(t, l.Commit(within(t)))
+	require.ErrorIs(t, l.Commit(within(t)), client.ErrLost)
 	srv.WaitLag("G", "T", 2)
 	require.NoError(t, l.Commit(within(t)))
 	srv.WaitLag("G", "T", 0)

@@ -47,6 +47,7 @@ var (
 	// ErrFull means that the [MaxInFlight] limit is reached and [FailWhenFull] is set.
 	ErrFull = inflight.ErrFull
 	// ErrLost means that this group member has lost a queue: the queue is no longer assigned to it, so the offset cannot be committed.
+	// [Puller.Commit] also returns it if the server has moved the group's offset, and so ignores the commit.
 	ErrLost = errors.New("queue belongs to somebody else now")
 	// ErrExpired means that the [Invisible] time of a received message has passed. The message will be redelivered, or already was. Apache
 	// RocketMQ does not report this, and responds with success.

@@ -209,8 +209,8 @@ func (p *Puller) markPolledAsConsumed() (assignedQueues []*assignedQueue) {
 	return assignedQueues
 }
 
-// Commit commits all messages that Poll has returned, and the offsets set by Seek. Errors: [ErrLost] if some queues were reassigned; their
-// messages will be redelivered, and the other queues are still committed.
+// Commit commits all messages that Poll has returned, and the offsets set by Seek. Errors: [ErrLost] if some queues were reassigned or reset;
+// their messages may be redelivered, and the other queues are still committed.
 func (p *Puller) Commit(ctx context.Context) error {
 	var errs []error
 	polled := p.markPolledAsConsumed()
