@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
@@ -58,6 +59,7 @@ func (n *Server) openAlarms() error {
 		Translate:     console.Translation(s.AlarmLanguage),
 		Subscriptions: n.newSubscriptions,
 		Applications:  func() iter.Seq[*approval.Application] { return n.approval.All() }, // these services are opened later
+		Delay:         func(group string) time.Duration { return n.queues.Delay(group) },
 		Reviewers:     func() []string { return n.access.Reviewers() },
 	})
 	return nil

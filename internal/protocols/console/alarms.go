@@ -24,6 +24,7 @@ var (
 		"archive-behind": "Archive behind", "archive-failing": "Archive fails",
 		"binding-stopped": "Binding stopped", "binding-lag-age": "Binding behind", "binding-retention": "Binding near retention", "binding-dead-letters": "Copies not delivered",
 		"near-limit": "Limit nearly reached", "group-absent": "Group is absent", "early-deletion": "Early deletion", "disk-short": "A topic fills the disk",
+		"abandoned-transactions": "Abandoned transactions", "undelivered-timers": "Delayed messages not delivered",
 		"takeover": "Takeover not salvaged", "second-cluster": "A second cluster answers",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
 		"backup-age": "Backup too old", "removal-stalled": "Removal stalled", "resize-stalled": "Resize stalled",

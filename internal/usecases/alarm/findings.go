@@ -34,6 +34,7 @@ type finding struct {
 type findings struct {
 	rules ruleSet
 	owner func(kind, name string) string
+	delay func(group string) time.Duration // see Options.Delay
 	found map[key]*finding
 }
 
@@ -133,6 +134,18 @@ func (fs *findings) topicOwner(g *sample.Group, topic string) (owner string) {
 	return owner
 }
 
+// expiryGrace is how long after its time to live a message may still be in its queue.
+const expiryGrace = time.Minute
+
+// waitsAsMeant reports whether a group is that of a queue for delays, and none of its messages is overdue.
+func (fs *findings) waitsAsMeant(g *sample.Group) bool {
+	if g.Lag == 0 || g.Members > 0 || fs.delay == nil {
+		return false
+	}
+	delay := fs.delay(g.Name)
+	return delay > 0 && g.LagAge-expiryGrace < delay
+}
+
 func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 	check := func(kind Kind, topic string, value float64) *finding {
 		f := fs.check(kind, g.Name, value)
@@ -143,17 +156,17 @@ func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 		}
 		return f
 	}
-	name := names.ShownGroup(g.Name)
+	name, behind := names.ShownGroup(g.Name), oneIf(!fs.waitsAsMeant(g))
 	fullest := worst(g, func(s *sample.Subscription) int64 { return s.Lag })
-	if f := check(Lag, fullest, float64(g.Lag)); f != nil {
+	if f := check(Lag, fullest, behind*float64(g.Lag)); f != nil {
 		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", name, g.Lag, names.ShownTopic(f.topic), g.OutRate)
 	}
-	if f := check(LagAge, worst(g, func(s *sample.Subscription) int64 { return int64(s.LagAge) }), g.LagAge.Seconds()); f != nil {
+	if f := check(LagAge, worst(g, func(s *sample.Subscription) int64 { return int64(s.LagAge) }), behind*g.LagAge.Seconds()); f != nil {
 		f.say("A message in topic %s has waited %v for group %s (lag %d, members %d)",
 			names.ShownTopic(f.topic), g.LagAge.Round(time.Second), name, g.Lag, g.Members)
 	}
 	active := g.Members > 0 || g.OutRate > 0 || slices.ContainsFunc(g.Topics, func(s sample.Subscription) bool { return s.Popped > 0 })
-	if f := check(NoConsumer, fullest, oneIf(!active)*float64(g.Lag)); f != nil { // who pops need not be a member
+	if f := check(NoConsumer, fullest, behind*oneIf(!active)*float64(g.Lag)); f != nil { // who pops need not be a member
 		f.say("Group %s has no consumer and a lag of %d, most of it in topic %s", name, g.Lag, names.ShownTopic(f.topic))
 	}
 	if f := check(RetryRate, "", g.RetryRate); f != nil {

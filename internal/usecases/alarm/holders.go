@@ -35,6 +35,8 @@ func (fs *findings) holding(replicas []sample.Replica) {
 		}
 		largest[r.Shard] = r.Holding.Largest
 		fs.check(EarlyDeletion, r.Shard, oneIf(r.Holding.Early != "")).say("Shard %s deletes messages before retention-time: %s", r.Shard, r.Holding.Early)
+		fs.check(AbandonedTransactions, r.Shard, float64(r.Holding.Abandoned)).say("Shard %s has %d abandoned transactions", r.Shard, r.Holding.Abandoned)
+		fs.check(UndeliveredTimers, r.Shard, float64(r.Holding.Undelivered)).say("Shard %s has %d delayed messages that were not delivered", r.Shard, r.Holding.Undelivered)
 		fs.check(DiskShort, r.Shard, float64(r.Holding.Refused)).say("Shard %s refuses sends to %d topics: %s", r.Shard, r.Holding.Refused, r.Holding.Refusal)
 	}
 	fs.absent(absent)

@@ -21,3 +21,20 @@ func TestAlarmsAddUpAHolderOverItsShards(t *testing.T) {
 		require.Contains(t, fs.found[key{GroupAbsent, "spread"}].summary, "holds 20 messages")
 	})
 }
+
+func TestAQueueForDelaysRaisesAnAlarmOnlyForOverdueMessages(t *testing.T) {
+	judging(t, func(t *testing.T, w *watch) {
+		alarms := func(g sample.Group, delay time.Duration) int {
+			fs := findings{rules: w.ruleSet(), found: map[key]*finding{}, owner: func(_, _ string) string { return "" }}
+			fs.delay = func(string) time.Duration { return delay }
+			fs.group(&g, nil)
+			return len(fs.found)
+		}
+		waiting := sample.Group{Name: "in_an_hour", Lag: 200_000, LagAge: 59 * time.Minute}
+		require.Zero(t, alarms(waiting, time.Hour))
+		require.Equal(t, 3, alarms(waiting, 0), "lag, lag-age and no-consumer")
+		require.Equal(t, 3, alarms(waiting, 30*time.Minute))
+		waiting.Members = 1
+		require.Equal(t, 2, alarms(waiting, time.Hour), "a queue with consumers is meant to be consumed")
+	})
+}

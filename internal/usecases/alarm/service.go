@@ -38,6 +38,9 @@ type Options struct {
 	// Translate gives the text under a key in the language of chats and mails. It is nil for English.
 	Translate func(key, english string) string
 
+	// Delay returns how long the messages of a group's queue are meant to wait before they move on, or 0. It may be nil.
+	Delay func(group string) time.Duration
+
 	Subscriptions func() []Subscription // lists the pending and recently approved subscriptions
 	Applications  func() iter.Seq[*approval.Application]
 	Reviewers     func() []string // the users who decide on applications

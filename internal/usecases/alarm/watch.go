@@ -85,7 +85,7 @@ func (w *watch) run(ctx context.Context, take func(context.Context) *sample.Samp
 }
 
 func (w *watch) find(s *sample.Sample) map[key]*finding {
-	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, found: make(map[key]*finding, w.found)}
+	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, delay: w.opts.Delay, found: make(map[key]*finding, w.found)}
 	fs.examine(s)
 	for _, e := range w.opts.Expiring() {
 		fs.expiring(e)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -65,6 +66,15 @@ type ListedConsumer struct {
 
 // OfTopic returns the queue of a topic or a group, or nil. It checks no right.
 func (s *Service) OfTopic(topic string) *Queue { return s.queue(topic) }
+
+// Delay returns the time after which the queue of a group passes its messages to a dead-letter exchange, or 0. Such a queue needs no consumer.
+func (s *Service) Delay(group string) time.Duration {
+	q := s.queue(group)
+	if q == nil || q.Settings.MessageTTL == nil || q.Settings.DeadLetters == nil {
+		return 0
+	}
+	return time.Duration(min(*q.Settings.MessageTTL, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
 
 // find admits an action on a queue's group and topic, and returns the queue. An empty host is the default one.
 func (s *Service) find(c *broker.Caller, action admission.Action, host, name string) (*Queue, error) {

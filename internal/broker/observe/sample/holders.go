@@ -84,8 +84,10 @@ type Holding struct {
 	Bytes   int64    // of the awaited messages
 	Largest Holder   // without a topic if nobody holds anything
 	Absent  []Holder // the groups that have been absent longest
-	Refusal string   // why the fastest growing topic is refused; empty while none is
-	Refused int      // topics
+	// Abandoned and Undelivered count the abandoned transactions and the undeliverable timers that no group consumes.
+	Abandoned, Undelivered int64  `cbor:",omitempty"`
+	Refusal                string // why the fastest growing topic is refused; empty while none is
+	Refused                int    // topics
 	// Early is why the log was recently deleted before retention-time; empty if it was not.
 	Early string
 }
