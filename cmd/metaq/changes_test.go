@@ -85,6 +85,19 @@ func TestNoWayOfChangingATopicLosesPendingMessages(t *testing.T) {
 	require.Contains(t, l.ok("audit topic "+topic), "discard pending")
 }
 
+func TestASmallerSizeSaysWhichAwaitedMessagesGo(t *testing.T) {
+	t.Parallel()
+	l := startLive(t)
+	for _, attribute := range []string{"retention.bytes", "retention.queue.bytes"} {
+		c := shapeCell{live: l, topic: strings.ReplaceAll(attribute, ".", "-")}
+		c.run("topic create @ --queues 1", "group create @", skipAll, "message send -t @ --body x --count 100")
+		c.run("topic update @ --attribute " + attribute + "=1MiB")
+		lower := c.fill("topic update @ --attribute " + attribute + "=1KiB")
+		require.Regexp(t, `does not keep on broker-a: 9\d`, l.fails(lower))
+		c.run(skipAll, lower)
+	}
+}
+
 func TestDefinitionsLeaveTheFieldsThatTheyDoNotName(t *testing.T) {
 	t.Parallel()
 	l := startThreeShards(t)
@@ -113,6 +126,7 @@ func TestARequestForAnotherRateLeavesWhatAnOperatorHasChanged(t *testing.T) {
 	l.ok(apply(10, 48))
 	l.ok("topic update orders --queues 4 --attribute retention.time=365d" + root)
 	before := l.ok("definitions export" + root)
+	l.ok("apply topic orders --purpose orders --rate 15" + root)
 	l.ok(apply(20, 48))
 	require.Equal(t, strings.Replace(before, "rate: 10", "rate: 20", 1), l.ok("definitions export"+root))
 	l.ok(apply(20, 24))

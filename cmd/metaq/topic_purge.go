@@ -56,7 +56,7 @@ func describePurge(t *manage.Topic) string {
 	if len(t.Missing) > 0 {
 		deleted += ", and all those on " + strings.Join(t.Missing, ", ") + ", which could not be counted,"
 	}
-	return deleted + " would be deleted; leases, delayed messages, open transactions and dead letters would stay"
+	return deleted + " would be deleted; leases, delayed and half messages and dead letters would stay; an open Kafka transaction refuses the purge"
 }
 
 // printPlan says what is pending in a topic on one shard, or on all. It leaves out the kinds that the change does not concern.

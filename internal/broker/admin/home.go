@@ -63,8 +63,8 @@ func (a *Admin) checkOneWindow(old *entry.Topic, after map[string]entry.Topic) e
 	if !hasSeveralWindows(after) || hasSeveralWindows(old.Configs(a.allShards())) {
 		return nil
 	}
-	return refusal.New(refusal.Conflict, "topic %s cannot deduplicate while it is written on several shards, because a repeat may go to another shard: "+
-		"keep it on one, as with `metaq topic resize %[1]s --shards 1`", old.Name)
+	return refusal.New(refusal.InvalidParameter, "topic %s cannot deduplicate while it is written on several shards, because a repeat may go to another shard: "+
+		"keep it on one with `metaq topic resize %[1]s --shards 1`, and set its queues with that command", old.Name)
 }
 
 func hasSeveralWindows(configs map[string]entry.Topic) bool {

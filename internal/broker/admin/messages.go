@@ -211,6 +211,15 @@ func (a *Admin) RetainedUntil(topic string, queueID int32) message.QueueOffset {
 	return w.EndAt(a.f.Store.Shard.Log().Start())
 }
 
+// QueueBytes estimates the size of the messages of a queue.
+func (a *Admin) QueueBytes(topic string, queueID int32) int64 {
+	w, exists := a.f.Store.Window(topic, queueID)
+	if !exists {
+		return 0
+	}
+	return a.f.Retention.Bytes(&w)
+}
+
 // FirstUnfinished is the offset of a queue before which nobody awaits a message.
 func (a *Admin) FirstUnfinished(topic string, queueID int32) message.QueueOffset {
 	w, exists := a.f.Store.Window(topic, queueID)

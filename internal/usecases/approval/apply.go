@@ -57,6 +57,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		*a = Application{Request: r, Adopted: adopt && r.Kind != Subscription, Applicant: c.User, Revoked: old.Revoked}
 		a.Inherited = exists && (old.Adopted || old.Inherited)
 		if a.Previous = old.InForce(); a.Previous != nil {
+			a.Queues, a.RetentionHours = cmp.Or(a.Queues, a.Previous.Queues), cmp.Or(a.RetentionHours, a.Previous.RetentionHours)
 			a.Expires, a.Warned, a.Rights = old.Expires, old.Warned, old.Rights
 		}
 		return s.decide(ctx, c, &old, a)

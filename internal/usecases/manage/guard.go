@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -92,10 +93,10 @@ var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, i
 	return none, nil
 })
 
-// cutsBetween returns what new configurations take from a topic: by fewer read queues, by a shorter retention, and by no longer keeping
-// unconsumed messages.
+// cutsBetween returns what new configurations take from a topic: by fewer read queues, by a shorter or smaller retention, and by no longer
+// keeping unconsumed messages.
 func (m *Service) cutsBetween(t *entry.Topic, after map[string]entry.Topic) []map[string]shardCut {
-	fewer, older, unfinished := map[string]shardCut{}, map[string]shardCut{}, map[string]shardCut{}
+	fewer, older, smaller, unfinished := map[string]shardCut{}, map[string]shardCut{}, map[string]shardCut{}, map[string]shardCut{}
 	_, resizing := m.catalog.Admin(resizer).Resizing(t) // then other numbers of queues are refused anyway
 	for shard, old := range t.Configs(m.shards()) {
 		next := after[shard]
@@ -105,11 +106,14 @@ func (m *Service) cutsBetween(t *entry.Topic, after map[string]entry.Topic) []ma
 		if cut, ok := retentionCut(m.catalog.Config(), &old, &next); ok {
 			older[shard] = cut
 		}
+		if cut, ok := sizeCut(m.catalog.Config(), &old, &next); ok {
+			smaller[shard] = cut
+		}
 		if cut, ok := unconsumedCut(m.catalog.Config(), &old, &next); ok && older[shard] != cut {
 			unfinished[shard] = cut
 		}
 	}
-	return slices.DeleteFunc([]map[string]shardCut{fewer, older, unfinished}, func(cuts map[string]shardCut) bool { return len(cuts) == 0 })
+	return slices.DeleteFunc([]map[string]shardCut{fewer, older, smaller, unfinished}, func(cuts map[string]shardCut) bool { return len(cuts) == 0 })
 }
 
 // retentionCut returns what a shorter retention time takes. Of a topic that outlives the log all messages count, of others the awaited ones.
@@ -125,6 +129,22 @@ func retentionCut(c *config.Config, old, next *entry.Topic) (_ shardCut, takes b
 	}
 	cut.Unfinished = true
 	return cut, own > 0 && (before == 0 || own < before) && !next.KeepsUnconsumed()
+}
+
+// sizeCut returns what new or lower limits of the size take. The same messages count as for [retentionCut].
+func sizeCut(c *config.Config, old, next *entry.Topic) (_ shardCut, takes bool) {
+	lowered := func(attribute string) int64 {
+		before, _ := strconv.ParseInt(old.Attributes[attribute], 10, 64)
+		limit, _ := strconv.ParseInt(next.Attributes[attribute], 10, 64) // the change refuses an invalid one
+		if before > 0 && limit >= before {
+			return 0
+		}
+		return max(limit, 0)
+	}
+	cut := shardCut{Bytes: lowered(entry.AttributeRetentionBytes), QueueBytes: lowered(entry.AttributeQueueBytes)}
+	cut.Older = time.Nanosecond // a leader of release 1.0 knows no sizes, and counts all
+	cut.Unfinished = !c.Outlasts(entry.RetentionTime(old.Attributes))
+	return cut, (cut.Bytes > 0 || cut.QueueBytes > 0) && (!cut.Unfinished || !next.KeepsUnconsumed())
 }
 
 // unconsumedCut returns what retention takes when a topic ceases to keep its unconsumed messages.

@@ -58,6 +58,8 @@ type shardCut struct {
 	Logged bool          // with Older: the topic ceases to outlive the log, so its retained messages go too
 	// Unfinished, with Older, says that the topic ceases to keep its unconsumed messages, and that only those count.
 	Unfinished bool `cbor:",omitempty"`
+	// Bytes and QueueBytes, with Older, are the new limits of the topic's size; the messages beyond them go. 0: none.
+	Bytes, QueueBytes int64 `cbor:",omitempty"`
 }
 
 type pendingRequest struct {
@@ -141,14 +143,17 @@ func (p *pendingCount) countStored() {
 }
 
 func (p *pendingCount) countExpired(ctx context.Context) error {
-	var n int64
-	for _, q := range p.admin().Bounds(p.topic.Name) {
-		young, err := p.admin().SearchOffset(ctx, p.topic.Name, q.Queue, max(p.admin().Now()-p.cut.Older.Milliseconds(), 0), false)
+	var n, totalBytes int64
+	queues := p.admin().Bounds(p.topic.Name)
+	if p.cut.Bytes > 0 {
+		for _, q := range queues {
+			totalBytes += p.admin().QueueBytes(p.topic.Name, q.Queue)
+		}
+	}
+	for _, q := range queues {
+		young, err := p.firstKept(ctx, q, totalBytes)
 		if err != nil {
 			return err
-		}
-		if p.cut.Logged {
-			young = max(young, p.admin().RetainedUntil(p.topic.Name, q.Queue))
 		}
 		from := q.Min
 		if p.cut.Unfinished {
@@ -160,6 +165,27 @@ func (p *pendingCount) countExpired(ctx context.Context) error {
 	}
 	p.add(PendingExpired, "", n, false)
 	return nil
+}
+
+// firstKept returns the offset from which the new retention keeps a queue. For a size it assumes that all queues have grown evenly.
+func (p *pendingCount) firstKept(ctx context.Context, q admin.QueueStats, totalBytes int64) (message.QueueOffset, error) {
+	if p.cut.Bytes > 0 || p.cut.QueueBytes > 0 {
+		kept := min(shareWithin(p.cut.Bytes, totalBytes), shareWithin(p.cut.QueueBytes, p.admin().QueueBytes(p.topic.Name, q.Queue)))
+		return q.Max - message.QueueOffset(kept*float64(q.Max-q.Min)), nil
+	}
+	young, err := p.admin().SearchOffset(ctx, p.topic.Name, q.Queue, max(p.admin().Now()-p.cut.Older.Milliseconds(), 0), false)
+	if p.cut.Logged {
+		young = max(young, p.admin().RetainedUntil(p.topic.Name, q.Queue))
+	}
+	return young, err
+}
+
+// shareWithin returns the fraction of some bytes that a limit allows. A limit of 0 is none.
+func shareWithin(limit, bytes int64) float64 {
+	if limit == 0 || bytes <= limit {
+		return 1
+	}
+	return float64(limit) / float64(bytes)
 }
 
 func (p *pendingCount) countTimers(ctx context.Context) error {

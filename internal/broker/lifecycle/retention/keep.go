@@ -31,6 +31,9 @@ func (s *Service) FirstUnfinished(w *store.Window) message.QueueOffset {
 	return max(s.holding.Look(w.Queue.Topic()).AwaitedFrom(w.Queue.ID()), w.Low)
 }
 
+// Bytes estimates the size of the messages of a queue. It may wait for the disk.
+func (s *Service) Bytes(w *store.Window) int64 { return s.holding.Bytes(w.Queue, w.Low, w.High) }
+
 // hasProtectedBefore reports whether a topic may have a protected message before a position.
 func (s *Service) hasProtectedBefore(index *queue.Topic, before message.Position) bool {
 	if s.store.Shard.Applied() < before { // the index does not have all of these messages yet
