@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -147,4 +149,25 @@ func TestATopicDeduplicatesOnlyOnOneShard(t *testing.T) {
 		require.NoError(t, l.request(fmt.Sprintf(`POST /topics/payments/messages?id=PAYMENT%d "x"`, i/2), nil))
 	}
 	require.Len(t, l.bodies("payments"), 20)
+}
+
+func TestAbortedRecordsThatArePurgedAreNotLost(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir() // it is removed after the node has stopped
+	node := testcluster.NewNode(t)
+	node.Start(t.Context(), testcluster.Config{Kafka: true, Settings: map[string]string{
+		"data": data, "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100",
+	}})
+	node.WaitOpen()
+	l := &live{t: t, server: node.Addr()}
+	shapeCell{live: l, topic: "ledger"}.run("topic create @ --queues 1", "group create @", skipAll)
+	conn, err := kafkatest.Dial(node.KafkaAddr())
+	require.NoError(t, err)
+	defer conn.Close()
+	p := kafkatest.Producer{TransactionalID: "job"}
+	require.NoError(t, errors.Join(p.Init(conn), p.Send(conn, "ledger", 0, "a", "b"), p.End(conn, false)))
+	l.until("topic purge ledger --yes", "deleted") // the shard ends the transaction after the answer
+	var progress []admin.QueueProgress
+	l.json("group progress ledger", &progress)
+	require.Equal(t, []int64{0, 2, 0}, []int64{progress[0].Committed, progress[0].Max, progress[0].Lost})
 }

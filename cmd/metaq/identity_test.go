@@ -33,7 +33,7 @@ func TestProgressCountsWhatRetentionHasDeleted(t *testing.T) {
 	l.ok("topic create orders --queues 1")
 	l.ok("message send --topic orders --body x --count 10")
 	l.ok("offset reset --group billing --topic orders --to 2 --create-group --yes")
-	l.ok("topic update orders --attribute retention.time=1s")
+	l.ok("topic update orders --attribute retention.time=1s --discard")
 	l.until("group progress billing -o json", `"lost": 8`)
 	var progress []admin.QueueProgress
 	l.json("group progress billing", &progress)

@@ -110,7 +110,7 @@ final class Attributes {
     /** A topic gives its messages up before the log does; a group that was behind goes on at the first one that is left. */
     private static void retention(Rig rig) throws Exception {
         Admin.Place place = Admin.Place.of(rig, 1);
-        String topic = make(rig, place, 1, "+retention.time=30m");
+        String topic = make(rig, place, 1, "+retention.time=30m,+retention.unconsumed=delete");
         DefaultMQProducer producer = place.producer();
         MessageQueue queue = rig.awaitQueues(producer, topic, 1).get(0);
         for (int i = 0; i < 100; i++) {
