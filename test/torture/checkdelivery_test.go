@@ -87,6 +87,13 @@ var deliveryAnomalies = []anomaly{
 		},
 		why: salvagedCopy, cause: forks(shardA, 10, 11), misses: misses{"later": forks(shardA, 20, 21), "another shard": forks(shardB, 10, 11), "a power cut": loses(shardA, 10, 11)},
 	},
+	{
+		name: "no output of a dead letter that has expired", rule: "all or nothing", feature: transformName, kind: popping,
+		play: func(s *script) { s.consume(s.stored()) },
+		why:  retention, cause: expiresLetter, misses: misses{"no resend": both(strikes(Kills, 10, 655), retains), "a confirmed output": both(expiresLetter, func(s *script) {
+			s.first().outputs = []*message{s.send(succeeded)}
+		})},
+	},
 	{name: "no output", rule: "all or nothing", feature: transformName, play: func(s *script) { s.consume(s.stored()) }},
 }
 
@@ -231,3 +238,6 @@ var repeatAnomalies = []anomaly{
 	},
 	{name: "lease beside a replay", rule: "lease", kind: popping, play: leasedTwice, why: replay, cause: resets(605), misses: misses{"later": resets(608), "before the send": resets(0)}},
 }
+
+// expiresLetter lets a message use up its attempts in an outage, and retention delete its dead letter after a resend.
+func expiresLetter(s *script) { both(both(strikes(Kills, 10, 655), resends(657)), retains)(s) }

@@ -36,7 +36,9 @@ func checkOutputs(c *checker, input *message) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
 	}
 	missing := len(stored) < len(input.copies) && !g.dead[input.number]
-	if len(input.copies) > 0 && c.breaks("all or nothing", missing, c.groups[g].expiredLetter(input)) {
+	confirmed := len(slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return m.find(sent, nil, succeeded) == nil }))
+	why := c.groups[g].expiredLetter(input).when(confirmed < len(input.copies)) // an input that is acknowledged becomes no dead letter
+	if len(input.copies) > 0 && c.breaks("all or nothing", missing, why) {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
 	}
 }
