@@ -134,7 +134,7 @@ func readDetails(ctx context.Context, api *cli.UseCases, group string, kafka boo
 		list := byTopic[q.Topic]
 		if k := slices.IndexFunc(list, func(p manage.Progress) bool { return p.Shard == q.Broker && p.Queue == q.ID }); k >= 0 {
 			*q.LagMillis, q.InFlight = list[k].LagMillis, list[k].InFlight // RocketMQ's answer leaves out ordered pops
-			q.Lost = list[k].Lost                                          // and its gap counts aborted offsets, but no losses that the group has passed
+			q.Lost = list[k].Lost                                          // that answer has only the gap before the queue, with aborted offsets
 			if kafka {
 				q.Partition, q.Member = list[k].Partition, list[k].Client
 			}

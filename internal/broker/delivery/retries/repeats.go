@@ -11,7 +11,7 @@ import (
 // send-back, the copies of a failing message would double at each restart. So the leader remembers the send-backs that it has stored.
 // Forgetting one costs a duplicate, never a message.
 
-// rememberedSendBacks is how many a shard remembers at least, and half as many as at most.
+// rememberedSendBacks is the size of each of the two sets in which a shard remembers its latest send-backs.
 const rememberedSendBacks = 1 << 15
 
 // sendBack identifies a send-back. A repeat is one only in the same term, and if the group has not moved back since: a replayed message
