@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -80,23 +81,53 @@ func (n *Node) surveyReplicas(ctx context.Context, name string) (others []*state
 	return others, nil
 }
 
-// setAside gives up a replica for a snapshot. It needs a leader, which has every committed entry, and a replica without known damage. Until
-// then the log here may be the only good copy.
+// setAside gives up a replica for a snapshot.
 func (n *Node) setAside(name string, o shard.Options, cause error, others []*state) (obstacle string, err error) {
-	const noLeader = "another node leads the shard: start the other nodes, or see `metaq cluster recover`"
-	i := slices.IndexFunc(others, func(s *state) bool { return s.Leading })
-	if i < 0 {
-		return noLeader, nil
-	}
-	intact := func(s *state) bool { return s.Term == others[i].Term && !s.InDoubt && s.DamagedBytes == 0 }
-	if !slices.ContainsFunc(others, intact) {
-		return "another replica has caught up, and has no damage in its log: start the other nodes", nil
-	}
-	if newest, _, _ := shard.Inspect(o); newest.Term > others[i].Term { // a leader that was replaced, and does not know it yet
-		return noLeader, nil
+	newest, _, unreadable := shard.Inspect(o)
+	if obstacle = awaitedLeader(newest, others); obstacle != "" && (unreadable != nil || !isNeededAndSurpassed(o.ID, newest, others)) {
+		return obstacle, nil
 	}
 	n.opts.Log.Warn("a damaged replica is set aside, and copied from another node", "shard", name, "error", cause)
 	return "", shard.SetAside(o, cause)
+}
+
+// awaitedLeader is empty if there is a leader, which has every committed entry, and a replica without known damage. Until then a damaged
+// replica's log, which ends with newest, may be the only good copy.
+func awaitedLeader(newest commitlog.Header, others []*state) (obstacle string) {
+	i := slices.IndexFunc(others, func(s *state) bool { return s.Leading })
+	if i < 0 || newest.Term > others[i].Term { // a leader that was replaced may not know it yet
+		return "another node leads the shard: start the other nodes, or see `metaq cluster recover`"
+	}
+	if !slices.ContainsFunc(others, func(s *state) bool { return s.Term == others[i].Term && !s.InDoubt && s.DamagedBytes == 0 }) {
+		return "another replica has caught up, and has no damage in its log: start the other nodes"
+	}
+	return ""
+}
+
+// isNeededAndSurpassed reports whether an election lacks only the vote of a damaged replica, whose log ends with newest, and an intact log
+// is at least as complete. The replica's snapshot can then vote, and the winner has whatever the damaged log has committed.
+func isNeededAndSurpassed(self uint64, newest commitlog.Header, others []*state) bool {
+	var voters []uint64
+	for _, s := range others {
+		voters = slices.Concat(voters, s.Voters, s.Outgoing)
+	}
+	voters = slices.Compact(slices.Sorted(slices.Values(voters)))
+	sure, surpassed := 0, false
+	for _, id := range voters {
+		i := slices.IndexFunc(others, func(s *state) bool { return s.Self.ID == id && len(s.Voters) > 0 })
+		if id == self {
+			continue
+		} else if i < 0 {
+			return false
+		}
+		s := others[i]
+		if !s.InDoubt {
+			sure++
+		}
+		ahead := cmp.Or(cmp.Compare(s.LastTerm, newest.Term), cmp.Compare(s.LogEnd, int64(newest.Position)+int64(newest.Size)))
+		surpassed = surpassed || ahead >= 0 && s.DamagedBytes == 0
+	}
+	return surpassed && sure <= len(voters)/2 && slices.Contains(voters, self)
 }
 
 // restoreVote gives a replica a term after which it has not voted.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
-	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
 func numbered(id uint64) noderecord.Member {
@@ -52,7 +52,30 @@ func TestALostVoteIsRestoredOnlyIfNoCandidateCanBeMissed(t *testing.T) {
 func TestAReplicaIsKeptWhileNoOtherIsKnownToBeIntact(t *testing.T) {
 	leader, follower := replicaAt(2, 4, 1, 2, 3), replicaAt(3, 4, 1, 2, 3)
 	leader.Leading, leader.DamagedBytes, follower.InDoubt = true, 100, true
-	obstacle, err := new(Node).setAside("shard", shard.Options{}, shard.ErrNeedsSnapshot, []*state{leader, follower})
-	require.NoError(t, err)
-	require.Contains(t, obstacle, "has no damage")
+	require.Contains(t, awaitedLeader(commitlog.Header{}, []*state{leader, follower}), "has no damage")
+}
+
+func TestAReplicaGoesWithoutALeaderOnlyIfItsVoteIsNeededAndItsLogIsNot(t *testing.T) {
+	own := commitlog.Header{Term: 4, Position: 900, Size: 100}
+	for name, c := range map[string]struct {
+		change func(sure, doubtful *state)
+		goes   bool
+	}{
+		"an equal log":             {func(*state, *state) {}, true},
+		"a longer log in doubt":    {func(s, d *state) { s.LogEnd, d.LogEnd = 900, 1100 }, true},
+		"a later term":             {func(s, _ *state) { s.LastTerm, s.LogEnd = 5, 800 }, true},
+		"only shorter logs":        {func(s, _ *state) { s.LogEnd = 999 }, false},
+		"an earlier term":          {func(s, _ *state) { s.LastTerm, s.LogEnd = 3, 2000 }, false},
+		"damage in the equal log":  {func(s, _ *state) { s.DamagedBytes = 1 }, false},
+		"the others can elect":     {func(_, d *state) { d.InDoubt = false }, false},
+		"a closed replica":         {func(_, d *state) { d.replicaState = replicaState{} }, false},
+		"a voter that is not here": {func(s, _ *state) { s.Outgoing = []uint64{4} }, false},
+		"the replica has no vote":  {func(s, d *state) { s.Voters, d.Voters = []uint64{2, 3}, []uint64{2, 3} }, false},
+	} {
+		sure, doubtful := replicaAt(2, 5, 1, 2, 3), replicaAt(3, 5, 1, 2, 3)
+		sure.LastTerm, sure.LogEnd = 4, 1000
+		doubtful.LastTerm, doubtful.LogEnd, doubtful.InDoubt = 4, 500, true
+		c.change(sure, doubtful)
+		require.Equal(t, c.goes, isNeededAndSurpassed(1, own, []*state{sure, doubtful}), name)
+	}
 }

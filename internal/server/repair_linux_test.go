@@ -1,7 +1,9 @@
 package server_test
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -114,6 +116,24 @@ func TestADamagedReplicaIsKeptUntilTheOthersHaveALeader(t *testing.T) {
 	})
 	damaged.files(t, "broker-c/log/*.log")
 	all[1].restart(t, all)
+	awaitRepairs(t, all[0], damaged, "replica", "broker-c")
+	require.Equal(t, "1", damaged.at("broker-c").stored(t, "T"))
+}
+
+func TestADamagedReplicaAndOneInDoubtDoNotWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	all[0].at("broker-c").sends(t, "T")
+	doubtful, damaged := all[1], all[2]
+	stopAll([]*member{doubtful, damaged})
+	awaitNoLeader(t, all[0], "broker-c")
+	require.NoError(t, os.WriteFile(filepath.Join(damaged.data, "broker-c", "raft.members"), nil, 0o600))
+	reached := binary.BigEndian.AppendUint64(nil, 1<<20) // more than its log has
+	reached = binary.BigEndian.AppendUint32(reached, crc32.Checksum(reached, crc32.MakeTable(crc32.Castagnoli)))
+	require.NoError(t, os.WriteFile(filepath.Join(doubtful.data, "broker-c", "extent"), append(make([]byte, 512), reached...), 0o600))
+	doubtful.join, damaged.join = all, all
+	startMembers(t, doubtful, damaged)
 	awaitRepairs(t, all[0], damaged, "replica", "broker-c")
 	require.Equal(t, "1", damaged.at("broker-c").stored(t, "T"))
 }

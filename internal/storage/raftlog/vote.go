@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	iofs "io/fs"
@@ -19,6 +20,24 @@ func checkVote(fs vfs.FS, statePath string) error {
 
 // HasVote reports whether the term and vote of a closed replica can be read.
 func HasVote(fs vfs.FS, statePath string) bool { return checkVote(fs, statePath) == nil }
+
+// CheckFiles returns an error if damage in the file of term and vote, or in that of the members, would keep a replica from starting.
+func CheckFiles(fs vfs.FS, statePath string) error {
+	_, err := readReplica(fs, statePath)
+	if err = cmp.Or(checkVote(fs, statePath), err); errors.Is(err, ErrState) || errors.Is(err, ErrDamaged) || errors.Is(err, iofs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// RewriteFiles writes the files of [CheckFiles] again, from memory.
+func (n *Node) RewriteFiles() error {
+	n.state.reopen = n.opts.FS // the open file may have been removed
+	if err := n.state.save(n.state.term, n.state.vote); err != nil {
+		return err
+	}
+	return n.replica.write(n.opts.FS, n.replicaPath())
+}
 
 // RestoreVote replaces the state file of a closed replica. The replica counts as having voted for itself in the term, so it cannot vote
 // for a second candidate.

@@ -56,9 +56,10 @@ type checker struct {
 	lost  []Lost
 }
 
-// round checks the whole log.
+// round checks the whole log, and raft's files.
 func (c *checker) round() error {
 	c.read, c.lost = 0, nil
+	c.shard.repairRaftFiles()
 	return c.shard.log.Check(c.ctx, c.callbacks())
 }
 

@@ -80,6 +80,39 @@ func TestADamagedReplicaSaysWhatItNeeds(t *testing.T) {
 	}
 }
 
+func TestARunningReplicaRestoresItsVoteAndMembers(t *testing.T) {
+	for _, path := range []string{"shard/raft", "shard/raft.members"} {
+		for _, damage := range []func(vfs.FS){
+			func(fs vfs.FS) { require.NoError(t, fs.Remove(path)) },
+			func(fs vfs.FS) { writeAll(t, fs, path, bytes.Repeat([]byte("x"), 5000)) },
+		} {
+			w, _ := calmWorld(t)
+			fs := w.nodes[2].fs.CrashClone(vfs.CrashCloneCfg{})
+			var repairs []shard.Repair
+			set := secondOfThree(w, fs)
+			set.repaired = func(r shard.Repair) { repairs = append(repairs, r) }
+			r := mustOpen(t, set)
+			before, err := raftlog.ReadStatus(fs, "shard/raft")
+			require.NoError(t, err)
+			damage(fs)
+			for range 2 {
+				_, err = r.CheckNow(t.Context())
+				require.NoError(t, err)
+			}
+			require.Len(t, repairs, 1)
+			require.Equal(t, shard.PartVote, repairs[0].Part)
+			require.Contains(t, repairs[0].Cause, path)
+
+			crashed := fs.CrashClone(vfs.CrashCloneCfg{})
+			after, err := raftlog.ReadStatus(crashed, "shard/raft")
+			require.NoError(t, err)
+			require.Equal(t, before, after)
+			require.NoError(t, mustOpen(t, secondOfThree(w, crashed)).Close())
+			require.NoError(t, r.Close())
+		}
+	}
+}
+
 func TestAReplicaThatHasLostItsLastEntriesIsInDoubt(t *testing.T) {
 	w, leader := calmWorld(t)
 	follower := w.nodes[2]

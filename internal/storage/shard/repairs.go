@@ -16,7 +16,7 @@ type Part string
 const (
 	PartLog     Part = "log"     // a range of the log
 	PartViews   Part = "views"   // the views, or their backup store
-	PartVote    Part = "vote"    // the file of term and vote
+	PartVote    Part = "vote"    // the file of term and vote, or that of the members
 	PartReplica Part = "replica" // all files, by a snapshot
 )
 
@@ -42,6 +42,25 @@ func (s *Shard) reportLogRepairs(before commitlog.Health) commitlog.Health {
 		})
 	}
 	return now
+}
+
+// repairRaftFiles restores vote and members while memory has them. A start would need the other replicas for that, and cannot vote meanwhile.
+func (s *Shard) repairRaftFiles() {
+	check := func() error { return raftlog.CheckFiles(s.opts.FS, s.opts.FS.PathJoin(s.opts.Dir, stateName)) }
+	if s.alone() || check() == nil {
+		return
+	}
+	s.do(func() {
+		damage := check() // the first look may have met a write
+		if damage == nil {
+			return
+		}
+		if err := s.node.RewriteFiles(); err != nil {
+			s.opts.Log.Warn("a damaged file of raft could not be written again; it is tried again", "damage", damage, "error", err)
+			return
+		}
+		s.repaired(Repair{Part: PartVote, Cause: damage.Error()})
+	})
 }
 
 // stopIfDistrusted stops a replica whose checkpoint asks for a rebuild, as after damage in the key index. A single server leaves the rebuild
