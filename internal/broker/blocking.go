@@ -98,7 +98,7 @@ func (b *Broker) Receive(ctx context.Context, c *Caller, r *popping.Request) (Re
 	})
 	if err == nil && ctx.Err() != nil {
 		if own.Only == popping.Take && len(a.received.Messages) > 0 {
-			b.releaseCancelled(ctx, &a.received)
+			b.releaseCancelled(ctx, r, &a.received)
 		}
 		return Received{}, context.Cause(ctx)
 	}

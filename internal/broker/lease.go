@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -92,11 +93,19 @@ func (r *Received) Receipts() []popping.Receipt {
 	return list
 }
 
+// ErrCallerLost is in the cause with which a request's context ends when the connection to the caller's node breaks.
+var ErrCallerLost = errors.New("the connection to the calling node has ended")
+
 // releaseCancelled gives back what a cancelled receive has taken. If that fails, the messages come again after their invisible time.
-func (b *Broker) releaseCancelled(ctx context.Context, got *Received) {
+// A work queue's consumer whose request was lost goes on with later messages, so these must not come as first deliveries.
+func (b *Broker) releaseCancelled(ctx context.Context, r *popping.Request, got *Received) {
+	giveBack := b.release
+	if r.WorkQueue && errors.Is(context.Cause(ctx), ErrCallerLost) {
+		giveBack = b.popping.Requeue
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskTime)
 	defer cancel()
-	_ = b.release(ctx, got.Receipts())
+	_ = giveBack(ctx, got.Receipts())
 }
 
 // LastSettled returns the index of the last receipt whose lease cannot be renewed, or -1; see [popping.Service.LastSettled].

@@ -77,7 +77,7 @@ func (b *Broker) receiveLite(ctx context.Context, c *Caller, r *popping.Request)
 	case len(all.Messages) == 0:
 		return all, asRefusal(ctx, err)
 	case ctx.Err() != nil:
-		b.releaseCancelled(ctx, &all)
+		b.releaseCancelled(ctx, r, &all)
 		return Received{}, context.Cause(ctx)
 	}
 	return all, nil

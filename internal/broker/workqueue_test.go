@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -74,6 +75,20 @@ func TestARequeuedMessageKeepsItsPlaceAndBlocksNoOther(t *testing.T) {
 	f.expectDepth(0, 0)
 	dead, _, _ := f.b.store.Lag("nobody", message.DLQTopic("G"))
 	require.EqualValues(t, 1, dead, "the group retries twice")
+}
+
+func TestTheMessagesOfALostReceiveAreNoFirstDeliveriesAnyMore(t *testing.T) {
+	for cause, again := range map[error]string{context.Canceled: "a1", ErrCallerLost: "a1'"} {
+		f := newFIFO(t)
+		f.produce("a1")
+		r := fifoRequest(work)
+		got, err := f.b.Receive(t.Context(), tester, r)
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(cause)
+		f.b.releaseCancelled(ctx, r, &got)
+		f.expect(again, work)
+	}
 }
 
 func TestAPurgeSparesLeasedMessages(t *testing.T) {

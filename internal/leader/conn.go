@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -53,7 +54,8 @@ type pending struct {
 
 func (r *Router) newConn(stream net.Conn) *conn {
 	c := &conn{router: r, stream: stream, queue: make(chan []byte, queueFrames), pending: map[uint64]*pending{}, serving: map[uint64]context.CancelFunc{}}
-	c.ctx, c.close = context.WithCancelCause(r.life)
+	ctx, end := context.WithCancelCause(r.life)
+	c.ctx, c.close = ctx, func(cause error) { end(fmt.Errorf("%w%.0w", cause, broker.ErrCallerLost)) } // %.0w adds no text
 	return c
 }
 

@@ -198,6 +198,28 @@ func TestOnlyARepeatableOperationRunsAgainAfterABrokenConnection(t *testing.T) {
 	}
 }
 
+func TestAnOperationCanTellALostCallerFromOneThatCancels(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		bubble(t, func(t *testing.T, p *pair) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			op, causes := Op[int, int]{Name: "wait"}, make(chan error, 1)
+			Handle(p.far, op, func(ctx context.Context, _ Shard, _ int) (int, error) {
+				if lost {
+					(<-p.streams).Close()
+				} else {
+					cancel()
+				}
+				<-ctx.Done()
+				causes <- context.Cause(ctx)
+				return 0, nil
+			})
+			_, _ = op.Call(ctx, p.near, onShard, 0)
+			require.Equal(t, lost, errors.Is(<-causes, broker.ErrCallerLost))
+		})
+	}
+}
+
 func TestAFrozenLeaderIsGivenUpWithItsConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, p *pair) {
 		Handle(p.far, echo, serveEcho)
