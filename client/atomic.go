@@ -13,6 +13,7 @@ import (
 // errors.ErrUnsupported.
 //
 // The received messages must come from one broker, which also stores the new messages; an OrderKey chooses among that broker's queues.
+// A topic that is ordered or compacted, or has a partitioner of Kafka, refuses a key whose queue is on another broker.
 // After [ErrExpired], nothing was sent. After [ErrUncertain], either everything succeeded or ds will be redelivered, so the caller need not
 // do anything.
 func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, ms ...*Message) (err error) {

@@ -228,7 +228,7 @@ func (p *Producer) startAsyncSend(ctx context.Context, send *pendingSend) {
 	send.ctx = ctx
 	anyQueue := p.o.pick == nil && send.m.OrderKey == ""
 	// Try to add the message to a waiting batch before choosing a queue, because choosing advances the round-robin index.
-	if anyQueue && p.tryMergeIntoBatch(send, "") {
+	if anyQueue && !p.mayHaveKey(send.topic, send.m) && p.tryMergeIntoBatch(send, "") {
 		return
 	}
 	err := p.chooseQueue(ctx, send, send.attemptStart)

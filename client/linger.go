@@ -12,7 +12,7 @@ import (
 
 // addToLingerBatch adds a send to the batch that the option Linger is collecting for the send's topic and queue.
 func (p *Producer) addToLingerBatch(ctx context.Context, send *pendingSend) {
-	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || send.m.OrderKey != "" {
+	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || p.mayHaveKey(send.topic, send.m) {
 		r, err := p.c.routes.Get(ctx, send.topic)
 		if err != nil || len(r.Write) == 0 {
 			p.startAsyncSend(ctx, send) // send without batching: this looks up the route again, or reports the error

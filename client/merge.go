@@ -41,12 +41,14 @@ func (p *Producer) tryAppendToPendingBatch(ctx context.Context, m *Message, done
 	var properties [256]byte
 	key, at := merge.Key{Topic: p.c.o.ns.Wrap(m.Topic)}, 0
 	msg := merge.Message{Flag: m.Flag, ID: m.ID, Body: m.Body, Properties: m.appendProperties(properties[:0])}
-	if m.OrderKey != "" {
+	if p.mayHaveKey(key.Topic, m) {
 		r := p.c.routes.Known(key.Topic)
 		if r == nil || len(r.Write) == 0 {
 			return false
 		}
-		at = p.pinnedQueueOneBasedIndex(m, r, false)
+		if at = p.pinnedQueueOneBasedIndex(m, r, false); at == 0 { // the route has just changed
+			return false
+		}
 		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
 	if with := compressionSysFlags[p.o.compression]; with != 0 && len(m.Body) >= p.o.compressThreshold {

@@ -22,7 +22,8 @@ type Message struct {
 	Tag string
 	// Keys are business identifiers, such as order numbers, by which the message can be looked up later. A key must not contain spaces.
 	Keys []string
-	// OrderKey keeps messages in order: messages with the same OrderKey go to the same queue.
+	// OrderKey keeps messages in order: messages with the same OrderKey go to the same queue. Without one, the Keys choose the queue in a
+	// compacted topic, and in one with a partitioner of Kafka.
 	OrderKey string
 	// Properties are application-defined attributes, which SQL filters can test.
 	Properties map[string]string

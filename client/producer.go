@@ -219,7 +219,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 }
 
 // SendBatch sends messages in one request, and the server stores all or none. The messages must have the same topic and OrderKey, and no
-// delay.
+// delay. Where [Message.Keys] choose the queue, they must choose the same one.
 func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error) {
 	ctx, cancel := p.withSendTimeout(ctx)
 	defer cancel()
@@ -233,6 +233,9 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 		if m == nil || m.isDelayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {
 			return nil, invalidErrorf("message %d of the batch: it is nil, delayed, or has another topic or OrderKey than the first", i)
 		}
+	}
+	if err := p.checkOneQueue(ctx, ms); err != nil {
+		return nil, err
 	}
 	sends := make([]*pendingSend, 0, len(ms))
 	for i, m := range ms {

@@ -15,6 +15,9 @@ const (
 	FlagCompressionZSTD     = 0x200 // the body is a zstd frame
 	FlagCompressionZLIB     = 0x300 // the body is a zlib (RFC 1950) stream
 
+	// FlagKafkaKey is MetaQ's own: a client of Kafka has sent the message, so its property KEYS is also its order key.
+	FlagKafkaKey = 0x1000000
+
 	// FlagTransactionMask selects the two bits that contain FlagTransactionPrepared, FlagTransactionCommit or FlagTransactionRollback.
 	FlagTransactionMask = 0x00C
 	// FlagCompressionMask selects the bits that name the compression algorithm. If they are 0 and FlagCompressed is set, the algorithm is

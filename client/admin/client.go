@@ -254,13 +254,19 @@ func responseError(addr string, code int32, answer *protocol.Command, err error,
 
 // callJSON is like call, and decodes the response's JSON body into the value that into points to.
 func (c *Client) callJSON(ctx context.Context, addr string, code int32, h requestHeader, into any) error {
+	_, err := c.callAndParse(ctx, addr, code, h, into)
+	return err
+}
+
+// callAndParse is callJSON for a caller that also needs the answer's fields.
+func (c *Client) callAndParse(ctx context.Context, addr string, code int32, h requestHeader, into any) (*protocol.Command, error) {
 	answer, err := c.call(ctx, addr, code, h, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
-		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)
+		return nil, fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)
 	}
 	c.recordLeaders(answer.Replicated(), into)
-	return nil
+	return answer, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -85,6 +86,20 @@ func (c *Client) brokerWithoutNameServer(ctx context.Context) (Broker, error) {
 type Route struct {
 	Topic   string        `json:"topic"`
 	Brokers []RouteBroker `json:"brokers"`
+
+	layout *orderkey.Layout // nil: the default
+}
+
+// UsesKeys reports whether the keys of a message without an order key choose its queue. Only MetaQ's name server tells that.
+func (r Route) UsesKeys() bool { return r.layout != nil && r.layout.ByKeys }
+
+// Partitioner returns the function that gives a key its index in queues, which are some or all of [Route.WriteQueues], and at least one.
+func (r Route) Partitioner(queues []Queue) func(key string) int {
+	layout, writable := cmp.Or(r.layout, new(orderkey.Layout)), orderkey.Queues{}
+	for _, q := range queues {
+		writable.Add(q.Broker, q.ID)
+	}
+	return func(key string) int { return layout.Index([]byte(key), writable) }
 }
 
 // RouteBroker is one broker in a topic's [Route], with the topic's queue counts and permissions on that broker.
@@ -110,7 +125,7 @@ func compareQueues(a, b Queue) int {
 // Route returns the route of a topic. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
-	err := c.callJSON(ctx, currentNameServerAlias, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	answer, err := c.callAndParse(ctx, currentNameServerAlias, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
 	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return c.routeWithoutNameServer(ctx, topic)
 	}
@@ -118,6 +133,13 @@ func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 		return Route{}, err
 	}
 	r := Route{Topic: topic}
+	if text, ok := answer.Ext.Get(protocol.FieldKeyLayout); ok {
+		layout, err := orderkey.ParseLayout(text)
+		if err != nil {
+			return Route{}, err
+		}
+		r.layout = &layout
+	}
 	for _, q := range data.QueueDatas {
 		for _, b := range data.BrokerDatas {
 			if addr := masterAddr(b.BrokerAddrs); b.BrokerName == q.BrokerName && addr != "" {

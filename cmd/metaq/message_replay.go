@@ -37,7 +37,7 @@ func (f *sendFlags) checkReplay(cmd *cobra.Command) error {
 
 func (f *sendFlags) replay(ctx context.Context, cmd *cobra.Command, c *admin.Client) (err error) {
 	r := &feed.Replay{Client: c, Skip: f.skip, Warn: func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", cli.Escape(text)) }}
-	if r.Queues, r.Compacted, err = f.writeQueues(ctx, c, true); err != nil {
+	if r.Destination, err = f.writeQueues(ctx, c, true); err != nil {
 		return err
 	}
 	source, err := r.Open(ctx, f.parquet)

@@ -17,7 +17,6 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/feed"
-	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -250,22 +249,26 @@ func reportCreatedTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client
 	printStoredName(cmd, cli.KindTopic, topic)
 }
 
-// writeQueues gives the queues that the flags allow, and says whether keys have to choose among them, because the topic is compacted.
-func (f *sendFlags) writeQueues(ctx context.Context, c *admin.Client, withKeys bool) (queues []admin.Queue, byKeys bool, err error) {
+// writeQueues gives the queues that the flags allow, and how keys choose among them.
+func (f *sendFlags) writeQueues(ctx context.Context, c *admin.Client, withKeys bool) (to feed.Destination, err error) {
 	r, fresh, err := c.SendRoute(ctx, f.topic)
 	if err != nil {
-		return nil, false, err
+		return to, err
 	}
 	f.newTopic = fresh
-	if queues, err = f.only.Select(f.topic, r.WriteQueues(), "written"); err != nil || !withKeys || len(queues) == 1 || fresh {
-		return queues, false, err
+	if to.Queues, err = f.only.Select(f.topic, r.WriteQueues(), "written"); err != nil {
+		return to, err
 	}
-	// Compaction keeps a value for each key in each queue. Apache RocketMQ may refuse to tell a producer the attributes.
+	if to.IndexOf, to.ByKeys = r.Partitioner(to.Queues), r.UsesKeys(); to.ByKeys || !withKeys || len(to.Queues) == 1 || fresh {
+		return to, nil
+	}
+	// Apache's name server does not say that a topic is compacted, and its broker may refuse to tell a producer the attributes.
 	t, err := c.Topic(ctx, f.topic)
 	if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused && !errors.Is(err, admin.ErrNotThere) {
-		return nil, false, err
+		return to, err
 	}
-	return queues, slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction }), nil
+	to.ByKeys = slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction })
+	return to, nil
 }
 
 // firstQueue chooses where a command begins, so that successive commands do not fill one queue. Tests replace it.
@@ -274,16 +277,16 @@ var firstQueue = rand.IntN
 // queues gives the queues to send to.
 func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue, error) {
 	orderKey, keys := f.orderKey, strings.Join(f.keys, " ")
-	queues, byKeys, err := f.writeQueues(ctx, c, orderKey == "" && keys != "")
-	if byKeys {
-		orderKey = keys
-	}
+	to, err := f.writeQueues(ctx, c, orderKey == "" && keys != "")
 	if err != nil {
 		return nil, err
 	}
-	if orderKey == "" {
-		first := firstQueue(len(queues))
-		return slices.Concat(queues[first:], queues[:first]), nil
+	if to.ByKeys {
+		orderKey = cmp.Or(orderKey, keys)
 	}
-	return queues[orderkey.Queue([]byte(orderKey), len(queues)):][:1], nil
+	if orderKey == "" {
+		first := firstQueue(len(to.Queues))
+		return slices.Concat(to.Queues[first:], to.Queues[:first]), nil
+	}
+	return to.Queues[to.IndexOf(orderKey):][:1], nil
 }

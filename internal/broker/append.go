@@ -51,7 +51,7 @@ type AppendRequest struct {
 func (r *AppendRequest) send(topic, members []byte, bornTimes []int64) *sending.Request {
 	return &sending.Request{
 		Topic: topic, QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: members, BornTimes: bornTimes,
-		LargeProperties: r.LargeProperties, Merged: r.Merged, SentBytes: r.SentBytes,
+		LargeProperties: r.LargeProperties, Merged: r.Merged, SentBytes: r.SentBytes, SysFlag: message.FlagKafkaKey,
 	}
 }
 

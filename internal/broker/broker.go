@@ -129,7 +129,9 @@ type Options struct {
 	MayPass barrier.Check
 	// Routes finds the declared queue and the bindings of a topic, for which retention waits. It may be nil, and is called without a state lock.
 	Routes func(b *Broker, topic string) Routes
-	Log    *slog.Logger
+	// Catalog returns this node's replica of the control shard; nil: it is this one.
+	Catalog func() *Broker
+	Log     *slog.Logger
 }
 
 // Broker is one shard with its features.
@@ -153,6 +155,7 @@ type Broker struct {
 	Archive  *archiving.Service
 	Barriers *barrier.Service
 
+	control      func() *Broker // see Options.Catalog
 	store        *store.Store
 	senders      *clients.Senders
 	node         *ratelimiter.Node
@@ -208,6 +211,9 @@ const maxSyncing = 256
 // it elected.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
+	if b.control = o.Catalog; b.control == nil {
+		b.control = func() *Broker { return b }
+	}
 	b.consumers, b.syncing = pool.New(b.readers.Limit, 1), pool.New(maxSyncing, o.PoolQueue)
 	if b.node, b.ownNode = o.Node, o.Node == nil; b.ownNode {
 		b.node = ratelimiter.NewNode(ratelimiter.Options{Log: o.Log})
@@ -289,6 +295,7 @@ func (b *Broker) assemble(o *Options) {
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
 	b.Branches = branches.New(branches.Sources{
 		Store: st, Sending: b.sending, Popping: b.popping, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
+		Keys: func(topic string) branches.Keys { return b.control().keysOf(topic) },
 	})
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})

@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
@@ -56,6 +59,21 @@ func (b *Broker) ChangedRecords(since int64) (keys map[string][]string, next int
 	}
 	return keys, b.store.Journal.End(), complete
 }
+
+// LayoutOf says how the keys of a topic of the catalog map to its queues.
+func (b *Broker) LayoutOf(t *entry.Topic) orderkey.Layout { return b.Admin(ServerCaller()).LayoutOf(t) }
+
+// keysOf implements [branches.Sources.Keys] at the control shard.
+func (b *Broker) keysOf(topic string) (k branches.Keys) {
+	if t, ok := b.CatalogTopic(topic); ok {
+		a := b.Admin(ServerCaller())
+		k = branches.Keys{Layout: a.LayoutOf(&t), Writable: a.RouteOf(&t).Queues(), Ordered: admin.IsOrdered(&t)}
+	}
+	return k
+}
+
+// HasFormat reports whether the data folder has been raised to a format.
+func (b *Broker) HasFormat(format int) bool { return b.store.HasFormat(format) }
 
 // CheckFormat fails while a node of the cluster cannot read a data format.
 func (b *Broker) CheckFormat(format int) error { return b.store.CheckFormat(format) }

@@ -38,8 +38,9 @@ type Queue struct {
 type Route struct {
 	Topic           entry.Topic
 	router          *leader.Router
-	open            []string // the shards that take messages
-	roundRobinIndex int      // chooses one shard for all messages that do not name a shard
+	open            []string         // the shards that take messages
+	roundRobinIndex int              // chooses one shard for all messages that do not name a shard
+	layout          *orderkey.Layout // see keyLayout
 }
 
 // Route returns the route for sending to a topic, and creates the topic if that is allowed.
@@ -122,16 +123,24 @@ func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
 	return q, nil
 }
 
-// queueOfKey picks one of the write queues of some shards by the hash of an order key.
+// KeyOf returns the key that chooses the queue of a message with some properties, or "".
+func (r *Route) KeyOf(properties []byte) string { return string(r.keyLayout().KeyOf(properties)) }
+
+// keyLayout is computed at its first use, because most sends have no key.
+func (r *Route) keyLayout() *orderkey.Layout {
+	if r.layout == nil {
+		r.layout = new(r.router.Catalog().LayoutOf(&r.Topic))
+	}
+	return r.layout
+}
+
+// queueOfKey picks one of the write queues of some shards, which are sorted, by an order key.
 func (r *Route) queueOfKey(shards []string, orderKey string) Queue {
-	queuesOn := func(shard string) int { own, _ := r.Topic.On(shard); return int(own.WriteQueues) }
-	total := 0
-	for _, shard := range shards {
-		total += queuesOn(shard)
+	writable := make(orderkey.Queues, len(shards))
+	for i, shard := range shards {
+		own, _ := r.Topic.On(shard)
+		writable[i] = orderkey.Range{Shard: shard, Count: own.WriteQueues}
 	}
-	i := orderkey.Queue([]byte(orderKey), total)
-	for ; i >= queuesOn(shards[0]); shards = shards[1:] {
-		i -= queuesOn(shards[0])
-	}
-	return Queue{shards[0], int32(i)}
+	shard, id := writable.At(r.keyLayout().Index([]byte(orderKey), writable))
+	return Queue{shard, id}
 }

@@ -25,7 +25,9 @@ func (d nameServerAdapter) Closed(s *remoting.Session) { d.Server.Closed(s) }
 
 // openNames creates the name server of this node, and the registration with others.
 func (n *Server) openNames(dir string) (err error) {
-	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.auditNameServerChange, Share: n.sharer(), Override: n.setNames})
+	n.names, err = nameserver.New(nameserver.Options{
+		Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.auditNameServerChange, Share: n.sharer(), Override: n.setNames, KeyLayout: n.keyLayout,
+	})
 	if err != nil {
 		return err
 	}

@@ -62,6 +62,12 @@ func (n *Server) localShard(shard string) nameserver.Local {
 	}
 }
 
+// keyLayout implements [nameserver.Options.KeyLayout].
+func (n *Server) keyLayout(topic string) string {
+	t, _ := n.broker.CatalogTopic(topic)
+	return new(n.broker.LayoutOf(&t)).Text()
+}
+
 func (n *Server) addRoutes(shard string) {
 	l := n.localShard(shard)
 	l.Address = func(c nameserver.Conn) string {

@@ -316,7 +316,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 			Established: n.established(name), Repaired: n.repairRecorder(name),
 		}),
 		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
-		Routes: n.routesOf, FolderFormat: n.dataFormat,
+		Routes: n.routesOf, Catalog: func() *broker.Broker { return n.broker }, FolderFormat: n.dataFormat,
 	}
 	if n.cluster != nil {
 		o.ClusterFormat, o.CheckFormat = n.cluster.DataFormat, n.cluster.CheckFormat

@@ -213,7 +213,7 @@ func (c *routeChecker) checkOrder() {
 
 // beforeResize returns the previous copy with the key, if a resize of the source has kept its order across two queues.
 func (c *routeChecker) beforeResize(later routedCopy, byNumber map[int]routedCopy) (earlier routedCopy, ok bool) {
-	if slices.ContainsFunc(features, func(f *feature) bool { return f.kafka && f.name == later.events[0].feature }) { // Kafka's key is no order key
+	if slices.ContainsFunc(features, func(f *feature) bool { return f.kafka && f.name == later.events[0].feature }) { // they follow no step of a resize
 		return earlier, false
 	}
 	for m := later.follows; c.topic.resized != nil && m != nil; m = m.follows {

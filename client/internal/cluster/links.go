@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -211,6 +212,10 @@ func (l *Links) CallInto(ctx context.Context, addr string, code int32, h Header,
 	if route, ok := into.(*routeAnswer); ok {
 		*route = routeAnswer{replicated: answer.Replicated()}
 		_, route.cutOff = answer.Ext.Get(protocol.FieldCutOff)
+		layout, _ := answer.Ext.Get(protocol.FieldKeyLayout)
+		if route.layout, err = orderkey.ParseLayout(layout); err != nil {
+			return err
+		}
 		into = &route.TopicRouteData
 	}
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,11 +29,16 @@ type Route struct {
 	Topic    string // including the namespace
 	Write    []QueueLocation
 	Read     []QueueLocation
-	Template bool      // the topic does not exist yet; the first message creates it
-	asked    time.Time // when it was
+	Layout   orderkey.Layout
+	writable orderkey.Queues // Write, as Layout takes it
+	Template bool            // the topic does not exist yet; the first message creates it
+	asked    time.Time       // when it was
 
 	stale atomic.Bool // a server's response contradicts the route, so the next user refreshes it
 }
+
+// IndexOf returns the index in Write of a key's queue. Write must not be empty.
+func (r *Route) IndexOf(key string) int { return r.Layout.Index([]byte(key), r.writable) }
 
 // Reads reports whether a queue of the topic is there and may be read.
 func (r *Route) Reads(broker string, id int) bool {
@@ -169,7 +175,7 @@ func (r *Routes) ask(topic string, q *question) {
 	before := r.by[topic]
 	switch {
 	case err == nil:
-		q.route = r.build(topic, data.TopicRouteData, template)
+		q.route = r.build(topic, data, template)
 		r.replicate(data.replicated)
 		r.by[topic] = q.route
 	case errors.Is(err, ErrNoTopic):
@@ -187,8 +193,9 @@ func (r *Routes) ask(topic string, q *question) {
 // routeAnswer is what a name server says of a topic.
 type routeAnswer struct {
 	protocol.TopicRouteData
-	replicated []string // see protocol.FieldReplicated
-	cutOff     bool     // see protocol.FieldCutOff
+	replicated []string        // see protocol.FieldReplicated
+	layout     orderkey.Layout // see protocol.FieldKeyLayout
+	cutOff     bool            // see protocol.FieldCutOff
 }
 
 // fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.
@@ -227,8 +234,8 @@ func (r *Routes) brokersAway(topic string) bool {
 }
 
 // build makes a route. Queues are sorted, for all clients have to see the same list.
-func (r *Routes) build(topic string, data protocol.TopicRouteData, template bool) *Route {
-	made := &Route{Topic: topic, Template: template, asked: time.Now()}
+func (r *Routes) build(topic string, data routeAnswer, template bool) *Route {
+	made := &Route{Topic: topic, Layout: data.layout, Template: template, asked: time.Now()}
 	brokers := map[string]*Broker{}
 	for _, d := range data.BrokerDatas {
 		if addr := master(d.BrokerAddrs); addr != "" {
@@ -256,7 +263,7 @@ func (r *Routes) build(topic string, data protocol.TopicRouteData, template bool
 			write = ordered[q.BrokerName]
 		}
 		if q.Perm&permWrite != 0 {
-			made.Write = appendLocations(made.Write, b, write)
+			made.Write, made.writable = appendLocations(made.Write, b, write), append(made.writable, orderkey.Range{Shard: b.Name, Count: max(write, 0)})
 		}
 		if q.Perm&permRead != 0 && !template {
 			made.Read = appendLocations(made.Read, b, q.ReadQueueNums)

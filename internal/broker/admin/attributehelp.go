@@ -20,6 +20,7 @@ func TopicAttributes() []AttributeHelp {
 		{Name: "dedup.window.count", Default: "1000000", Help: "How many messages are remembered for deduplication."},
 		{Name: "consistency", Default: "strict", Help: "While a node reaches no leader, strict refuses sends, and available keeps them on that node until it does."},
 		{Name: "transactions.max.time", Help: "Refuses Kafka's transactional producers whose timeout is longer. With off it refuses all."},
+		{Name: "partitioner", Default: "hashcode", Help: "The hash by which a key chooses its queue: murmur2 as in Kafka's Java client, crc32 as in librdkafka, fnv1a as in sarama."},
 		{Name: "order.property", Help: "The property, such as KEYS, that bindings take for the order key of its messages."},
 		{Name: "tag.policy", Default: "lenient", Help: "Whether a tag that no filter can match is only counted or refused."},
 		{Name: "cleanup.policy", Default: "DELETE", Help: "COMPACTION keeps the newest message of each key: for ever, unless the topic has a retention."},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/kafkaconfig"
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/delivery/lite"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -38,6 +39,7 @@ var topicAttributes = map[string]attribute{
 	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}},
 	entry.AttributeTimestampType:      {values: []string{entry.CreateTime, entry.LogAppendTime}},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
+	entry.AttributePartitioner:        {values: []string{string(orderkey.HashCode), string(orderkey.Murmur2), string(orderkey.CRC32), string(orderkey.FNV1a)}},
 	sending.AttributeTagPolicy:        {values: []string{sending.TagsLenient, sending.TagsStrict}},
 	sending.AttributeConsistency:      {values: []string{sending.Strict, sending.Available}},
 	"reserve.time":                    {min: -1, max: 1<<63 - 1, stored: storedCount(time.Hour)},

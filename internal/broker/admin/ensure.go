@@ -15,7 +15,7 @@ func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, erro
 	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name))
 	switch {
 	case err != nil:
-	case a.caller.Traits().CountsPartitions && len(a.allShards()) > 1 && a.f.Store.Config().AutoCreateTopics:
+	case a.caller.Traits().CountsPartitions && a.f.Store.Config().AutoCreateTopics:
 		err = a.ensurePartitioned(ctx, name)
 	default:
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -20,7 +21,7 @@ type PartitionRequest struct {
 	Count      int32
 	Attributes map[string]string // of a new topic
 	DryRun     bool
-	refill     bool // the new queues take vacant numbers, and only Kafka's producers write to them
+	refill     bool // the new queues take vacant numbers
 }
 
 // allShards names the shards, also on a single server.
@@ -29,6 +30,21 @@ func (a *Admin) allShards() []string {
 		return shards
 	}
 	return []string{a.f.Store.Config().Name}
+}
+
+// LayoutOf says how the keys of a topic map to its queues. Only the control shard knows that.
+func (a *Admin) LayoutOf(t *entry.Topic) orderkey.Layout {
+	return partitions.LayoutOf(a.f.Records, t, a.allShards)
+}
+
+// withKafkaPartitioner adds the default of Kafka's Java client to the attributes of a new topic, unless a node would not follow it.
+func (a *Admin) withKafkaPartitioner(attributes map[string]string) map[string]string {
+	if a.f.Store.CheckFormat(entry.FormatPartitioner) != nil {
+		return attributes
+	}
+	all := map[string]string{entry.AttributePartitioner: string(orderkey.Murmur2)}
+	maps.Copy(all, attributes)
+	return all
 }
 
 // Partitions numbers the queues of topics that have no number yet. It leaves out the topics that do not exist.
@@ -86,12 +102,11 @@ func (a *Admin) setPartitions(ctx context.Context, r *PartitionRequest) error {
 	return err
 }
 
-// RefillPartitions creates queues on the remaining shards for the partitions of removed shards. The keys of non-Kafka producers keep their
-// queues.
+// RefillPartitions creates queues on the remaining shards for the partitions of removed shards.
 func (a *Admin) RefillPartitions(ctx context.Context, staying []string) (failed error) {
 	var topics []string
 	for row := range partitions.Tables.Ascend(a.f.Records, "") {
-		if slices.ContainsFunc(row.Value.Ranges, func(r partitions.Range) bool { return !slices.Contains(staying, r.Shard) }) {
+		if slices.ContainsFunc(row.Value.Ranges, func(r orderkey.Range) bool { return !slices.Contains(staying, r.Shard) }) {
 			topics = append(topics, row.Key)
 		}
 	}
@@ -121,7 +136,11 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 	if old != nil {
 		table, configs, like = partitions.Of(a.f.Records, old).Extended(old, shards), old.Configs(shards), old.Any()
 		missing += table.Vacant(old, shards) - table.Len()
+	} else {
+		like.Attributes = a.withKafkaPartitioner(r.Attributes)
 	}
+	// Other producers follow a refill only if their keys belong to the partitions, and no order depends on where those keys have gone meanwhile.
+	forAll := !r.refill || a.LayoutOf(old).Partitioner.IsKafkas() && !IsOrdered(old)
 	if missing <= 0 || r.Count < table.Len() || r.Count > maxQueues {
 		return nil, nil, refusal.New(refusal.InvalidQueue, "topic %s has %d partitions and cannot get %d: the number only grows, up to %d", r.Topic, table.Len(), r.Count, maxQueues)
 	}
@@ -136,7 +155,7 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 			}
 		}
 		next.ReadQueues += added
-		if !r.refill {
+		if forAll {
 			next.WriteQueues += added
 		}
 		if edited, err = a.applyEdit(r.Topic, before, old != nil, func(*entry.Topic) (*entry.Topic, error) { return &next, nil }); err != nil {

@@ -65,7 +65,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	}
 	routes, keepsOrder = slices.CompactFunc([]resizing.Route{from, to}, maps.Equal), r.KeepOrder || IsOrdered(t)
 	if keepsOrder {
-		routes = resizing.Plan(from, to)
+		routes = resizing.Plan(from, to, a.LayoutOf(t).Partitions)
 	}
 	if r.DryRun {
 		return routes, keepsOrder, nil
@@ -323,7 +323,7 @@ func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from
 		}
 		if to := target(from); len(to) > 0 && !maps.Equal(from, to) {
 			_, draining := a.ResizingOrDraining(t)
-			if err := a.beginResize(ctx, t, resizing.Plan(from, to), draining); err != nil {
+			if err := a.beginResize(ctx, t, resizing.Plan(from, to, a.LayoutOf(t).Partitions), draining); err != nil {
 				return err
 			}
 		}

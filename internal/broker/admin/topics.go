@@ -164,6 +164,11 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 			return nil, err
 		}
 	}
+	if edited != nil && edited.Attributes[entry.AttributePartitioner] != "" {
+		if err := a.f.Store.RequireFormat(ctx, entry.FormatPartitioner); err != nil {
+			return nil, err
+		}
+	}
 	if edited != nil {
 		if err := cmp.Or(a.requireLimitFormat(ctx, nil, edited.Attributes), a.requireRetentionFormat(ctx, old, row)); err != nil {
 			return nil, err

@@ -171,7 +171,7 @@ func (b *sendCall) translate(ctx context.Context, m *v2.Message) (*gateway.Outgo
 	case system.Priority != nil && system.GetMessageGroup() == "":
 		to = route.ChooseRanked()
 	default: // each shard deduplicates by itself, so an ID of the producer's choice always leads to the same one
-		to, err = route.Choose(gateway.Queue{ID: anyQueue}, cmp.Or(system.GetMessageGroup(), m.GetUserProperties()[propertyID]))
+		to, err = route.Choose(gateway.Queue{ID: anyQueue}, cmp.Or(system.GetMessageGroup(), route.KeyOf(request.Properties), m.GetUserProperties()[propertyID]))
 	}
 	return &gateway.Outgoing{To: to, Request: request, OrderKey: system.GetMessageGroup()}, err
 }

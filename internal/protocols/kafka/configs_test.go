@@ -99,7 +99,7 @@ func TestExactlyWhatWasSetComesBack(t *testing.T) {
 		all = append(all, deleteConfig(s.Name))
 	}
 	require.Zero(t, c.editTopic("t", append(all, deleteConfig("of.a.later.kafka"))...))
-	require.Empty(t, r.topicAttributes("t"))
+	require.Equal(t, map[string]string{"partitioner": "murmur2"}, r.topicAttributes("t"))
 }
 
 func TestSettingsBecomeAttributes(t *testing.T) {
@@ -120,7 +120,7 @@ func TestSettingsBecomeAttributes(t *testing.T) {
 		for attribute, value := range r.topicAttributes(name) {
 			got = append(got, attribute+"="+value)
 		}
-		require.ElementsMatch(t, strings.Fields(one[1]), got)
+		require.ElementsMatch(t, strings.Fields(one[1]+" partitioner=murmur2"), got)
 
 		change := manage.TopicChange{Queues: new(int32(2)), Attributes: r.topicAttributes(name)}
 		require.NoError(t, r.api(http.MethodPost, "/topics", manage.NewTopic{Name: name + "-copy", TopicChange: change}, nil))

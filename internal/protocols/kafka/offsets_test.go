@@ -69,7 +69,8 @@ func (r *rig) hasFormat(format int) bool {
 func TestACommitComesBackAsItWasStated(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
-	c := r.dial().create("t", 1)
+	require.NoError(t, r.api(http.MethodPost, "/topics", map[string]any{"name": "t", "queues": 1}, nil)) // one from Kafka needs format 20
+	c := r.dial()
 	c.send("t", 0, kafkatest.Values("a", "b", "c"))
 	require.Zero(t, c.state("g", statement{0, 1, -1, ""}))
 	require.False(t, r.hasFormat(19), "a plain commit needs no new format")

@@ -90,12 +90,12 @@ func TestALimitOfAllQueuesSparesTheShareOfEachPartition(t *testing.T) {
 	require.NoError(t, r.api(http.MethodPatch, "/topics/t", manage.TopicChange{Attributes: map[string]string{"retention.bytes": "145500"}}, nil))
 	require.Zero(t, c.grow("t", 6))
 	require.Zero(t, c.editTopic("t", setConfig("segment.ms", "7")))
-	require.Equal(t, map[string]string{"retention.bytes": "291000", "kafka.segment.ms": "7"}, r.topicAttributes("t"))
+	require.Equal(t, map[string]string{"retention.bytes": "291000", "kafka.segment.ms": "7", "partitioner": "murmur2"}, r.topicAttributes("t"))
 	require.Equal(t, "48500", c.ownSettings("t")["retention.bytes"])
 	r.flood("t", 6)
 	r.requireLeft("t", 6, 29)
 
 	require.Zero(t, c.editTopic("t", setConfig("retention.bytes", "48500")))
-	require.Equal(t, map[string]string{"retention.queue.bytes": "48500", "kafka.segment.ms": "7"}, r.topicAttributes("t"))
+	require.Equal(t, map[string]string{"retention.queue.bytes": "48500", "kafka.segment.ms": "7", "partitioner": "murmur2"}, r.topicAttributes("t"))
 	r.requireLeft("t", 6, 5)
 }

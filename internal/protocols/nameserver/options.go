@@ -42,6 +42,8 @@ type Options struct {
 	Override func(values map[string]string, by string) error
 	// Share, if it is set, makes changes durable for all nodes of a cluster, in place of the file: see [Server.Follow]. It may block.
 	Share func(before, after State) error
+	// KeyLayout returns protocol.FieldKeyLayout for a topic of this process, or "". Default: none has one.
+	KeyLayout func(topic string) string
 	// BrokerExpiry is the silence after which a broker that named no time of its own is forgotten: default 120 s.
 	BrokerExpiry time.Duration
 }

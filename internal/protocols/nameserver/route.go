@@ -181,6 +181,11 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	if s.share != nil && form.local != "" {
 		answer.Ext.Set(protocol.FieldReplicated, s.localNames())
 	}
+	if s.keyLayout != nil && form.local != "" {
+		if layout := s.keyLayout(string(h.Topic)); layout != "" {
+			answer.Ext.Set(protocol.FieldKeyLayout, layout)
+		}
+	}
 	return answer
 }
 

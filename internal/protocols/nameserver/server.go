@@ -31,9 +31,10 @@ type Server struct {
 	warned   rate.Sometimes                // lines that brokers can cause at any rate
 	onChange func(what, detail, by string) // Options.Changed
 
-	initial  Settings // Options.Settings
-	override func(values map[string]string, by string) error
-	share    func(before, after State) error
+	initial   Settings // Options.Settings
+	override  func(values map[string]string, by string) error
+	share     func(before, after State) error
+	keyLayout func(topic string) string
 
 	fileMu sync.Mutex // held while kv, settings or changed are modified; guards the file
 
@@ -55,7 +56,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		fs: o.FS, dir: o.Dir, now: o.Now, log: o.Log, limits: o.Limits, expiry: o.BrokerExpiry, started: o.Now(),
 		notices: make(chan *notice, maxNotices), warned: rate.Sometimes{First: 10, Interval: 10 * time.Second},
-		table: newTable(), settings: *o.Settings, onChange: o.Changed, initial: *o.Settings, override: o.Override, share: o.Share,
+		table: newTable(), settings: *o.Settings, onChange: o.Changed, initial: *o.Settings, override: o.Override, share: o.Share, keyLayout: o.KeyLayout,
 	}
 	if s.override == nil {
 		s.override = s.keepInFile

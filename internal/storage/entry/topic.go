@@ -34,6 +34,13 @@ const (
 // Compacted reports whether the topic keeps the newest message of each key.
 func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Compaction }
 
+// AttributePartitioner names the function by which a key chooses its queue: see package orderkey. It needs FormatPartitioner, because earlier
+// releases would choose other queues.
+const (
+	AttributePartitioner = "partitioner"
+	FormatPartitioner    = 20
+)
+
 // AttributeTimestampType says which time Kafka's clients see as the timestamp of a topic's messages: the born time with CreateTime, which
 // is the default, or the store time with LogAppendTime. LogAppendTime needs [FormatRetention], because earlier releases would ignore it.
 const (

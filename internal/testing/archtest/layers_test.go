@@ -291,8 +291,8 @@ var layers = []layerRule{
 // extra are rules that a layer number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
 	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/overflow", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
-	"client/internal/*": {"message", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
+	"client/internal/*": {"message", "internal/base/orderkey", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
+	"client/admin":      {"message", "internal/base/orderkey", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
 }
 
 // covers reports whether pattern (a layerRule.path) stands for the package at rel.

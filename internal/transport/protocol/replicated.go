@@ -11,6 +11,8 @@ const (
 	FieldSpooled = "metaqSpooled"
 	// FieldCutOff, in the answer with a route, says that its node reaches no leader: another one may know a better route.
 	FieldCutOff = "metaqCutOff"
+	// FieldKeyLayout, in the answer with a route, says how the topic's keys map to its queues, unless that is the default: see orderkey.Layout.
+	FieldKeyLayout = "metaqKeyLayout"
 	// FieldDetail tells refusals apart that have one code.
 	FieldDetail = "metaqDetail"
 	// FieldRetryAfter, in a refusal by a rate limit, is the milliseconds after which the request would pass.

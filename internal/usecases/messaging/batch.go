@@ -81,7 +81,7 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 	}
 	route, err := session.Route(ctx, topic)
 	for i := 0; i < len(list) && err == nil; i++ {
-		list[i].to, err = route.Choose(list[i].to, messages[i].OrderKey)
+		list[i].to, err = route.Choose(list[i].to, route.KeyOf(list[i].properties))
 	}
 	if err != nil {
 		return nil, err

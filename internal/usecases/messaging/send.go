@@ -137,7 +137,7 @@ func (s *Service) Send(ctx context.Context, c *broker.Caller, topic string, o Ou
 	}
 	route, err := session.Route(ctx, topic)
 	if err == nil {
-		e.to, err = route.Choose(e.to, o.OrderKey)
+		e.to, err = route.Choose(e.to, route.KeyOf(e.properties))
 	}
 	if err != nil {
 		return Sent{}, err

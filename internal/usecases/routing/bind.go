@@ -114,6 +114,11 @@ func (s *Service) Bind(ctx context.Context, c *broker.Caller, r BindRequest) (Bi
 		if r.DryRun {
 			return edit{}, nil
 		}
+		if r.From.IsTopic() && s.control.CheckFormat(entry.FormatPartitioner) == nil { // so that its copies keep partitions and Kafka's keys
+			if err := s.control.RequireFormat(ctx, entry.FormatPartitioner); err != nil {
+				return edit{}, err
+			}
+		}
 		return put(&row, audit.Change{Action: "create", After: r}), nil
 	})
 	if err != nil {

@@ -165,7 +165,7 @@ func (s *Service) withhold(ctx context.Context, publisher *broker.Caller, c *pen
 	out := gateway.Outgoing{Request: r}
 	t, _ := s.control.CatalogTopic(c.result.Topic)
 	if route, err := session.RouteTo(t); err == nil {
-		out.To, out.Err = route.Choose(gateway.Queue{ID: -1}, c.message.OrderKey)
+		out.To, out.Err = route.Choose(gateway.Queue{ID: -1}, route.KeyOf(r.Properties))
 	}
 	s.Withhold(&out, &c.Match, sender)
 	if out.Err == nil {

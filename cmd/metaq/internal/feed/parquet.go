@@ -23,13 +23,19 @@ import (
 // maxFileBytes is four times the largest file of an export.
 const maxFileBytes = 16 << 30
 
+// Destination is the queues that messages go to, and how their keys choose one.
+type Destination struct {
+	Queues  []admin.Queue        // those of Options
+	IndexOf func(key string) int // in Queues
+	ByKeys  bool                 // the keys of a message without an order key choose its queue
+}
+
 // Replay is a [Source] that reads the rows of Parquet files, in the order of the file names.
 type Replay struct {
-	Client    *admin.Client
-	Queues    []admin.Queue // those of Options
-	Compacted bool          // the keys of a message choose its queue
-	Skip      int           // rows
-	Warn      func(text string)
+	Client *admin.Client
+	Destination
+	Skip int // rows
+	Warn func(text string)
 
 	location objectstore.Store
 	files    []objectstore.File // not begun
@@ -171,11 +177,11 @@ func (r *Replay) item(ctx context.Context, m *table.Message) (item, error) {
 // queue keeps the order of each order key, and otherwise of each exported queue.
 func (r *Replay) queue(m *table.Message, keys string) int {
 	if i := slices.IndexFunc(m.Properties, func(p [2]string) bool { return p[0] == message.PropertyShardingKey }); i >= 0 {
-		return orderkey.Queue([]byte(m.Properties[i][1]), len(r.Queues))
+		return r.IndexOf(m.Properties[i][1])
 	}
 	switch same := slices.IndexFunc(r.Queues, func(q admin.Queue) bool { return q.Broker == m.Shard && q.ID == m.Queue }); {
-	case r.Compacted && keys != "":
-		return orderkey.Queue([]byte(keys), len(r.Queues))
+	case r.ByKeys && keys != "":
+		return r.IndexOf(keys)
 	case same >= 0:
 		return same
 	case m.Shard == "": // the file does not say

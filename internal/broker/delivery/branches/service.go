@@ -28,6 +28,7 @@ type Sources struct {
 	Audit   *audit.Trail
 	Meters  *metrics.Meters
 	View    *branch.View
+	Keys    func(topic string) Keys // the state lock must not be held
 }
 
 // Service manages the XA branches of one shard. Its methods may block, and may be repeated after an error without a [Code].

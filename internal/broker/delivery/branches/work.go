@@ -19,8 +19,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Work is the sends and acknowledgements of a branch. A message without a queue goes to the shard's queue for its order key, or else to any
-// queue.
+// Work is the sends and acknowledgements of a branch. A message without a queue goes to the queue of its key, or else to a queue of this shard.
 type Work struct {
 	XID      string
 	Messages []*sending.Request
@@ -64,6 +63,9 @@ func (s *Service) begin(ctx context.Context, c *clients.Caller, w *Work, prepare
 		m.Caller, m.BornHost, m.StoreHost, m.Drains, m.Atomic = c, c.Addr, c.Host, len(w.Receipts) > 0, true
 	}
 	admitted, refused := s.admit(ctx, c, w)
+	if refused == nil {
+		refused = s.place(w)
+	}
 	digest, stores := w.digest(), false
 	err := s.run(ctx, c, w.XID, true, func(st *step) error {
 		if known, answer := st.repeated(digest, prepare); known { // whatever would be refused now
@@ -176,7 +178,7 @@ func (st *step) stageMessage(m *sending.Request) error {
 	if _, half := message.Property(m.Properties, message.PropertyHalf); half || message.IsRetryTopic(string(m.Topic)) {
 		return refusal.New(refusal.MessageIllegal, "a half message, or one for a retry topic, cannot be part of another transaction (topic %.255s)", m.Topic)
 	}
-	if key, ok := message.Property(m.Properties, message.PropertyShardingKey); ok && m.QueueID < 0 {
+	if key, ok := message.Property(m.Properties, message.PropertyShardingKey); ok && m.QueueID < 0 { // its queue is elsewhere, or its topic is new
 		if t := st.tx.Find(m.Topic); t != nil && t.Config.WriteQueues > 0 {
 			m.QueueID = int32(orderkey.Queue(key, int(t.Config.WriteQueues)))
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 )
 
@@ -37,6 +38,14 @@ func (r Route) Len() (n int32) {
 // Shards returns the route's shards in the order in which producers list them.
 func (r Route) Shards() []string { return slices.Sorted(maps.Keys(r)) }
 
+// Queues lists the route's queues as producers do.
+func (r Route) Queues() (list orderkey.Queues) {
+	for _, shard := range r.Shards() {
+		list = append(list, orderkey.Range{Shard: shard, Count: r[shard]})
+	}
+	return list
+}
+
 // prefix returns the first n queues.
 func (r Route) prefix(n int32) Route {
 	first := Route{}
@@ -48,10 +57,12 @@ func (r Route) prefix(n int32) Route {
 	return first
 }
 
-// Plan returns the sequence of routes by which a resize gets from one route to another.
-func Plan(from, to Route) []Route {
+// Plan returns the sequence of routes by which a resize gets from one route to another. partitions are those of a topic with one of Kafka's
+// partitioners. They keep their numbers, so a hub of several queues serves only a topic that grows within its only shard.
+func Plan(from, to Route, partitions orderkey.Queues) []Route {
 	hub := to.prefix(1)
-	for n := min(from.Len(), to.Len()); n > 1; n-- {
+	inOrder := len(partitions) == 0 || len(from) == 1 && len(to) == 1 && to.Len() > from.Len() && slices.Equal(partitions, from.Queues())
+	for n := min(from.Len(), to.Len()); n > 1 && inOrder; n-- {
 		if from.Len()%n == 0 && to.Len()%n == 0 && maps.Equal(from.prefix(n), to.prefix(n)) {
 			hub = to.prefix(n)
 			break

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
@@ -15,16 +16,9 @@ var Tables = records.Table[Table]("partitions")
 
 // Table lists the queues of a topic in the order of their partition numbers. Part of the on-disk format.
 type Table struct {
-	TopicID uint64  `json:"topic_id,omitempty,string"`
-	Exact   bool    `json:"exact,omitempty"` // a client has chosen the number of partitions, so the topic does not spread to new shards
-	Ranges  []Range `json:"ranges"`
-}
-
-// Range is consecutive queues of a shard.
-type Range struct {
-	Shard string `json:"shard"`
-	First int32  `json:"first"`
-	Count int32  `json:"count"`
+	TopicID uint64          `json:"topic_id,omitempty,string"`
+	Exact   bool            `json:"exact,omitempty"` // a client has chosen the number of partitions, so the topic does not spread to new shards
+	Ranges  orderkey.Queues `json:"ranges"`
 }
 
 // Queue is a queue of a shard.
@@ -47,12 +41,7 @@ func (p Table) unlessStale(t *entry.Topic) Table {
 }
 
 // Len is the number of partitions.
-func (p Table) Len() (n int32) {
-	for _, r := range p.Ranges {
-		n += r.Count
-	}
-	return n
-}
+func (p Table) Len() int32 { return int32(p.Ranges.Len()) }
 
 // All yields each partition with its queue.
 func (p Table) All() iter.Seq2[int32, Queue] {
@@ -71,24 +60,14 @@ func (p Table) All() iter.Seq2[int32, Queue] {
 
 // Queue returns the queue of a partition.
 func (p Table) Queue(partition int32) (Queue, bool) {
-	for _, r := range p.Ranges {
-		if partition >= 0 && partition < r.Count {
-			return Queue{r.Shard, r.First + partition}, true
-		}
-		partition -= r.Count
-	}
-	return Queue{}, false
+	shard, id := p.Ranges.At(int(partition))
+	return Queue{shard, id}, shard != ""
 }
 
 // Partition returns the number of a queue.
 func (p Table) Partition(q Queue) (partition int32, ok bool) {
-	for _, r := range p.Ranges {
-		if r.Shard == q.Shard && q.ID >= r.First && q.ID < r.First+r.Count {
-			return partition + q.ID - r.First, true
-		}
-		partition += r.Count
-	}
-	return 0, false
+	index, ok := p.Ranges.Index(q.Shard, q.ID)
+	return int32(index), ok
 }
 
 // Covers reports whether each readable queue of a topic has a number.
@@ -139,20 +118,26 @@ func (p Table) Extended(t *entry.Topic, shards []string) Table {
 		if len(added) > 0 && !hosts(q.Shard, t, shards) {
 			q, added = added[0], added[1:]
 		}
-		next.append(q)
+		next.Ranges.Add(q.Shard, q.ID)
 	}
 	for _, q := range added {
-		next.append(q)
+		next.Ranges.Add(q.Shard, q.ID)
 	}
 	return next
 }
 
-func (p *Table) append(q Queue) {
-	if n := len(p.Ranges) - 1; n >= 0 && p.Ranges[n].Shard == q.Shard && p.Ranges[n].First+p.Ranges[n].Count == q.ID {
-		p.Ranges[n].Count++
-		return
+// LayoutOf says how the keys of a topic map to its queues. Queues without a number get those that [Update] would give them.
+func LayoutOf(s *records.Store, t *entry.Topic, shards func() []string) orderkey.Layout {
+	config := t.Any()
+	partitioner := orderkey.Partitioner(config.Attributes[entry.AttributePartitioner])
+	if !partitioner.IsKafkas() {
+		return orderkey.Layout{ByKeys: config.Compacted()}
 	}
-	p.Ranges = append(p.Ranges, Range{q.Shard, q.ID, 1})
+	table, all := Of(s, t), shards()
+	if !table.Covers(t, all) {
+		table = table.Extended(t, all)
+	}
+	return orderkey.Layout{Partitioner: partitioner, Partitions: table.Ranges, ByKeys: true}
 }
 
 // Update extends the stored tables to cover their topics, and returns the tables. With exact it also sets their Exact flag. Only the

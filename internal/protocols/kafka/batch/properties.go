@@ -6,8 +6,8 @@ import (
 	"encoding/base64"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
 	"github.com/metaqio/metaq/message"
@@ -15,10 +15,9 @@ import (
 
 // These are part of the on-disk format.
 const (
-	encodedKey    = "base64:"              // begins the KEYS of a key that is not plain text
-	hashedKey     = encodedKey + "sha256:" // begins the KEYS of a key that is too large
-	largeKey      = encodedHeader + "KEY"  // names the property that has such a key in Base64
-	encodedHeader = sending.EncodedPrefix  // with its index, names the property of a header that is not plain text
+	hashedKey     = orderkey.EncodedPrefix + "sha256:" // begins the KEYS of a key that is too large
+	largeKey      = encodedHeader + "KEY"              // names the property that has such a key in Base64
+	encodedHeader = sending.EncodedPrefix              // with its index, names the property of a header that is not plain text
 	ownPrefix     = "METAQ_"
 )
 
@@ -33,13 +32,6 @@ type Record struct {
 // Header is a header of a Kafka record. A nil value is null.
 type Header struct{ Name, Value []byte }
 
-// plain reports whether every client can read bytes as the name or value of a property.
-func plain(b []byte) bool {
-	return len(b) > 0 && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' }) && utf8.Valid(b)
-}
-
-func plainKey(key []byte) bool { return plain(key) && !bytes.HasPrefix(key, []byte(encodedKey)) }
-
 // hidden reports whether a property is the broker's, or is shown in another way than as a header.
 func hidden(name []byte) bool {
 	return string(name) != message.PropertyTags && sending.Reserved(name) || string(name) == retention.PropertyEmpty
@@ -52,12 +44,9 @@ func inert(name []byte) bool {
 
 // appendProperties appends the properties of a record. With fifo, its key is also its message group.
 func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
-	if key := r.Key; key != nil {
-		if !plainKey(key) {
-			key = b64.AppendEncode([]byte(encodedKey), key)
-		}
+	if r.Key != nil {
 		start := len(dst)
-		if dst = appendKey(dst, key, fifo); len(dst)-start > message.MaxProperties {
+		if dst = appendKey(dst, orderkey.Encode(r.Key), fifo); len(dst)-start > message.MaxProperties {
 			sum := sha256.Sum256(r.Key)
 			dst = appendKey(dst[:start], b64.AppendEncode([]byte(hashedKey), sum[:]), fifo)
 			dst = appendProperty(dst, largeKey, b64.AppendEncode(nil, r.Key))
@@ -68,7 +57,7 @@ func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
 	}
 	repeated := r.repeated()
 	for i, h := range r.Headers {
-		if plain(h.Name) && plain(h.Value) && inert(h.Name) && !repeated(i) {
+		if orderkey.IsPlain(h.Name) && orderkey.IsPlain(h.Value) && inert(h.Name) && !repeated(i) {
 			dst = appendProperty(dst, h.Name, h.Value)
 			continue
 		}
@@ -123,7 +112,7 @@ func (r *Record) Set(body, properties []byte) {
 		switch string(name) {
 		case message.PropertyUniqueKey:
 		case message.PropertyKeys:
-			r.Key = decodeKey(value)
+			r.Key = orderkey.Decode(value)
 		case largeKey:
 			if key, err := b64.AppendDecode(nil, value); err == nil && bytes.HasPrefix(r.Key, []byte(hashedKey)) {
 				r.Key = key
@@ -145,15 +134,6 @@ func (r *Record) Set(body, properties []byte) {
 	if r.Key == nil {
 		r.Key = group
 	}
-}
-
-func decodeKey(keys []byte) []byte {
-	if text, ok := bytes.CutPrefix(keys, []byte(encodedKey)); ok {
-		if key, err := b64.AppendDecode([]byte{}, text); err == nil && !plainKey(key) {
-			return key
-		}
-	}
-	return keys
 }
 
 func decodeHeader(name, value []byte) Header {

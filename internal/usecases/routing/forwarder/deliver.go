@@ -3,6 +3,7 @@ package forwarder
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -38,7 +39,7 @@ func (s *Service) serveDelivery(ctx context.Context, at leader.Shard, r *deliver
 	d.Parts = slices.Clone(d.Parts)
 	var outdated []int
 	for i := range r.Parts {
-		if to, _ := s.placementFor(d.Source.Topic, r.Parts[i].Topic); len(r.Parts[i].Records) > 0 && !to.equal(&placement{r.Routes[i], to.Key}) {
+		if to, _ := s.placementFor(d.Source.Topic, r.Parts[i].Topic); len(r.Parts[i].Records) > 0 && !maps.Equal(to.Route, r.Routes[i]) {
 			outdated, d.Parts[i].Records = append(outdated, i), nil
 		}
 	}

@@ -25,7 +25,7 @@
 //
 // # Order
 //
-// A copy's queue follows from its order key as a producer's does, so a resize of the destination keeps the order as usual. A message
-// without an order key goes where the other messages of its queue go. At a barrier of the source (package barrier), a cursor waits until
-// the queues that have lost keys are forwarded to its destination.
+// A copy's queue follows from its order key as a producer's does, so a resize of the destination keeps the order as usual. The key of a
+// Kafka record is its order key. A message without one goes where the other messages of its queue go. At a barrier of the source (package
+// barrier), a cursor waits until the queues that have lost keys are forwarded to its destination.
 package forwarder

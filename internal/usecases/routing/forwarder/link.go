@@ -65,7 +65,7 @@ func (l *link) wasCopied(m *message.Record, binding int64) (yes bool, needs stri
 		if binding > e.Binding || m.QueueOffset >= e.Until {
 			continue
 		}
-		shard, _ := e.placer.place(m.Properties)
+		shard, _ := e.placer.place(m)
 		next, isBehind := e.Behind[shard]
 		if !isBehind {
 			next = e.Next

@@ -171,6 +171,7 @@ func (q *queue) detach(l *link, shard string, next offset) *cursor {
 
 // beginEpoch ends the link's epoch, and lets all targets of the new one begin at the link's last cursor, or at an earlier offset.
 func (q *queue) beginEpoch(l *link, to placement, from offset, above int64) {
+	to.Origin = q.originFor(l, &to)
 	e := epoch{Number: max(l.current()+1, above+1, q.broker.Records.Now().UnixMicro()), placement: to}
 	from = min(from, l.lowest(q.main.next))
 	if l.current() != 0 || from < q.main.next {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
 	"github.com/metaqio/metaq/internal/broker/transfer/routed"
 	"github.com/metaqio/metaq/internal/leader"
@@ -94,18 +93,4 @@ func (s *Service) bindingsOf(topic routed.Topic) []*graph.Binding {
 func (s *Service) exists(topic routed.Topic) bool {
 	t, ok := s.control.CatalogTopic(topic.Name)
 	return ok && t.ID == topic.ID
-}
-
-// placementFor returns where the copies from one topic go in another one now.
-func (s *Service) placementFor(from, to routed.Topic) (p placement, exists bool) {
-	destination, ok := s.control.CatalogTopic(to.Name)
-	if !ok || destination.ID != to.ID {
-		return p, false
-	}
-	source, _ := s.control.CatalogTopic(from.Name)
-	p = placement{s.control.Admin(server).RouteOf(&destination), source.Any().Attributes[sending.AttributeOrderProperty]}
-	if config := destination.Any(); config.Compacted() {
-		p.Key = message.PropertyKeys
-	}
-	return p, true
 }

@@ -1,13 +1,8 @@
 package forwarder
 
 import (
-	"cmp"
-	"hash/crc32"
-	"maps"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/base/orderkey"
-	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/transfer/routed"
@@ -56,55 +51,4 @@ type ended struct {
 	Next    offset            `json:"next"`           // the main cursor
 	Behind  map[string]offset `json:"behind,omitempty"`
 	Until   offset            `json:"until"` // the end of the queue
-}
-
-// placement decides the queue of each copy.
-type placement struct {
-	Route resizing.Route `json:"route,omitempty"`
-	Key   string         `json:"key,omitempty"` // the property that is the order key of the messages that have it
-}
-
-func (p *placement) equal(other *placement) bool {
-	return p.Key == other.Key && maps.Equal(p.Route, other.Route)
-}
-
-// noShard is where the copies for a topic without write queues wait.
-const noShard = ""
-
-// placer applies a placement to the messages of one queue.
-type placer struct {
-	*placement
-	shards []string
-	queues int
-	own    int // the index of the queue for messages without a key
-}
-
-func newPlacer(p *placement, from *routed.Source) placer {
-	if len(p.Route) == 0 {
-		return placer{placement: p, shards: []string{noShard}}
-	}
-	queues := int(p.Route.Len())
-	hash := int64(crc32.ChecksumIEEE([]byte(from.Topic.Name+"/"+from.Shard))) + int64(from.Queue)
-	return placer{p, p.Route.Shards(), queues, int(hash % int64(queues))}
-}
-
-func (p *placer) place(properties []byte) (shard string, queue int32) {
-	if p.queues <= 1 {
-		return p.shards[0], 0
-	}
-	key, ok := message.Property(properties, cmp.Or(p.Key, message.PropertyShardingKey))
-	if !ok && p.Key != "" {
-		key, ok = message.Property(properties, message.PropertyShardingKey)
-	}
-	queue = int32(p.own)
-	if ok {
-		queue = int32(orderkey.Queue(key, p.queues))
-	}
-	for _, shard = range p.shards {
-		if queue < p.Route[shard] {
-			break
-		}
-		queue -= p.Route[shard]
-	}
-	return shard, queue
 }

@@ -168,7 +168,7 @@ func (s *step) addCopy(match graph.Match, r *message.Record, at head, stored []b
 	if l == nil {
 		return
 	}
-	shard, queue := l.placer.place(r.Properties)
+	shard, queue := l.placer.place(r)
 	c := s.cursorOf(l, shard)
 	if c == nil || c.hold != nil {
 		return
