@@ -94,12 +94,14 @@ func (send *pendingSend) copyCallerMessage() {
 		send.bodyBuffer = append(send.bodyBuffer, m.Body...)
 		send.body, send.messageCopy.Body = send.bodyBuffer, send.bodyBuffer
 	}
-	// Only a custom Picker, the tracer and observers read the message's keys, properties and original body later.
+	// Only a custom Picker, the tracer and observers read the properties and original body later. The keys may also choose the queue.
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		send.messageCopy.Keys, send.messageCopy.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
 		if send.messageCopy.Body == nil {
 			send.messageCopy.Body = slices.Clone(m.Body)
 		}
+	} else if m.OrderKey == "" && p.mayHaveKey(send.topic, m) {
+		send.messageCopy.Keys = slices.Clone(m.Keys)
 	}
 }
 

@@ -162,7 +162,7 @@ func (k *keyed) byAckAndSend(way string) {
 	}
 	require.NoError(k, k.server.franz.Flush(k.Context()))
 	receiver := must(k.rocket.Receiver(k.topic, metaq.Subscribe(source.topic, ""), metaq.FromFirst()))
-	defer receiver.Close(k.Context())
+	defer receiver.Close()
 	ctx, cancel := context.WithTimeout(k.Context(), patience)
 	defer cancel()
 	inputs := map[string][]*metaq.Delivery{} // by shard
