@@ -49,9 +49,13 @@ type AppendRequest struct {
 
 // send returns the send for some members of the batch.
 func (r *AppendRequest) send(topic, members []byte, bornTimes []int64) *sending.Request {
+	var flag int32
+	if !r.Merged { // only Kafka's clients send whole batches this way
+		flag = message.FlagKafkaKey
+	}
 	return &sending.Request{
 		Topic: topic, QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: members, BornTimes: bornTimes,
-		LargeProperties: r.LargeProperties, Merged: r.Merged, SentBytes: r.SentBytes, SysFlag: message.FlagKafkaKey,
+		LargeProperties: r.LargeProperties, Merged: r.Merged, SentBytes: r.SentBytes, SysFlag: flag,
 	}
 }
 

@@ -63,7 +63,9 @@ func (s gatewaySuite) TestPublishedMessagesAreStoredOnceAndInOrder(t *testing.T)
 			require.NoError(t, m.Err)
 			require.EqualValues(t, i, m.Sent.Offset)
 		}
-		require.Equal(t, want, bodies(c.read("T", 0, 0)))
+		stored := c.read("T", 0, 0)
+		require.Equal(t, want, bodies(stored))
+		require.Zero(t, stored[0].SysFlag, "a merged message is no record of Kafka")
 	}
 }
 

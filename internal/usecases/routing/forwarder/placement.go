@@ -120,7 +120,8 @@ func (p *placer) keyOf(r *message.Record) (key []byte, ok bool) {
 	if ok || p.Origin == nil || r.SysFlag&message.FlagKafkaKey == 0 && !p.Layout.ByKeys {
 		return key, ok
 	}
-	key, ok = message.Property(r.Properties, message.PropertyKeys)
+	key, _ = message.Property(r.Properties, message.PropertyKeys)
+	ok = len(orderkey.Decode(key)) > 0 // many producers mean no key by an empty one
 	// A producer with another partitioner has put the key where the topic's would not. Its copy then stays in the partition too.
 	return key, ok && (p.Origin.Width == 0 || int64(p.Layout.Partitioner.Index(key, p.Origin.Width)) == p.Origin.Number)
 }

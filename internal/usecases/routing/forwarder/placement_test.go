@@ -41,6 +41,9 @@ func TestOnlyTheKeysOfKafkaAreOrderKeys(t *testing.T) {
 	p := placement{Route: resizing.Route{"a": 6}, Origin: &origin{Number: 8}}
 	require.Len(t, queuesOf(p, message.FlagKafkaKey, message.PropertyKeys, nil), 6)
 	require.Equal(t, map[int32]bool{2: true}, queuesOf(p, 0, message.PropertyKeys, nil))
+	placer := newPlacer(&p, fromThird)
+	_, queue := placer.place(&message.Record{SysFlag: message.FlagKafkaKey, Properties: message.AppendProperty(nil, message.PropertyKeys, orderkey.EncodedPrefix)})
+	require.EqualValues(t, 2, queue, "an empty key is none")
 }
 
 func TestEqualTopicsKeepThePartitionWhateverTheProducersPartitioner(t *testing.T) {
