@@ -29,12 +29,13 @@ type shard struct {
 	broker *broker.Broker
 	writer *records.Writer
 
-	mu      sync.Mutex // guards sources and their queues; only the goroutine of Lead changes them
+	mu      sync.Mutex // guards sources and their queues; only the goroutine of Lead adds and removes them
 	sources map[routed.Topic]*source
 }
 
 // source is the running queues of a topic.
 type source struct {
+	first    routed.Queue // the index of queue 0, which is another one if the shard has lost the topic and got it again
 	queues   []*queue
 	bindings []*graph.Binding
 	life     context.Context //nolint:containedctx // it ends with the source, whose queues start one by one
@@ -132,7 +133,7 @@ func (s *shard) reconcile(ctx context.Context) {
 // startSource runs all queues that a topic has in this shard, and reports whether it has any.
 func (s *shard) startSource(ctx context.Context, topic routed.Topic, bindings []*graph.Binding) bool {
 	indexes, created := s.broker.Routed.Queues(topic)
-	if old := s.sources[topic]; old != nil && (len(indexes) < len(old.queues) || indexes[0] != old.queues[0].index) {
+	if old := s.sources[topic]; old != nil && (len(indexes) < len(old.queues) || indexes[0] != old.first) {
 		s.stopSource(topic)
 	}
 	if len(indexes) == 0 {
@@ -140,7 +141,7 @@ func (s *shard) startSource(ctx context.Context, topic routed.Topic, bindings []
 	}
 	src := s.sources[topic]
 	if src == nil {
-		src = new(source)
+		src = &source{first: indexes[0]}
 		src.life, src.stop = context.WithCancel(ctx)
 	}
 	s.mu.Lock()
