@@ -16,8 +16,8 @@
 //     order in which they were added. A failed message blocks only the later messages of its group. A failing or slow topic does not block
 //     other topics, however large its backlog is (see [Scanner]).
 //   - Any number of processes may share a table. A process leases messages before it sends them, and no other process sends them meanwhile.
-//   - A message that is rejected permanently, because it is invalid or damaged, does not block others. It stays in the store, with the
-//     reason and with [Entry].Refused set, until Drop or Retry of the [Store] is called for it.
+//   - A message that is rejected permanently, because it is invalid or damaged, stays in the store, with the reason and with
+//     [Entry].Refused set. It blocks the later messages of its group until Drop or Retry of the [Store] is called for it.
 //
 // Messages without an OrderKey are sent in no particular order. An outbox is not a queue for consumers.
 //

@@ -101,8 +101,8 @@ func (b *batch) takeReadyOrderingGroup(t *topicBatch) (lane []Entry) {
 	return lane
 }
 
-// recordOutcome records the result of sending lane[0], where lane lists the unsent messages of one ordering group. If that message was sent
-// or permanently rejected, the group's other messages become ready to send.
+// recordOutcome records the result of sending lane[0], where lane lists the unsent messages of one ordering group. If that message was sent,
+// the group's other messages become ready to send.
 func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -118,7 +118,7 @@ func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage boo
 	if !o.Refused {
 		t.addAttempt(&lane[0], o.Sent)
 	}
-	if (o.Sent || o.Refused) && len(lane) > 1 {
+	if o.Sent && len(lane) > 1 {
 		t.ready = append(t.ready, lane[1:])
 	}
 }
@@ -146,7 +146,7 @@ func (b *batch) stopWaiting() {
 // sendEntry sends one stored message. It returns the outcome, and whether the servers were unreachable.
 func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outcome, outage bool) {
 	if e.Message.Topic == "" {
-		b.o.log.Error("a message in the outbox is damaged, and was set aside", "number", e.Seq, "error", e.Problem)
+		b.o.log.Error("a message in the outbox is damaged: it and the later ones of its key wait until it is dropped", "number", e.Seq, "error", e.Problem)
 		return Outcome{Seq: e.Seq, Refused: true, Problem: e.Problem}, false
 	}
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
@@ -159,7 +159,8 @@ func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outco
 	b.failedAttempts.Add(1)
 	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanentError(err), Wait: b.orderingGroupBackoff(e.Attempts, failures)}
 	if o.Refused {
-		b.o.log.Error("a message in the outbox was refused permanently, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
+		b.o.log.Error("a message in the outbox was refused permanently: it and the later ones of its key wait until it is dropped or retried",
+			"message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {
 		b.o.log.Warn("a message in the outbox cannot be sent yet", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	}

@@ -16,7 +16,7 @@ var ErrFull = errors.New("outbox is full")
 type Store interface {
 	// Add calls [Prepare] on the messages and stores all or none of them. Errors: [ErrFull], client.ErrInvalid.
 	Add(ctx context.Context, ms ...*client.Message) error
-	// Waiting reports whether an ordering group (see [Lane]) has messages that are still to be sent.
+	// Waiting reports whether an ordering group (see [Lane]) has messages, even rejected ones.
 	Waiting(ctx context.Context, lane int64) (bool, error)
 
 	// Take leases and returns, in order, at most n of the oldest messages that may be sent now. token is a unique ID for the lease. No
@@ -74,7 +74,7 @@ type Window struct {
 type Outcome struct {
 	Seq     int64
 	Sent    bool // a server has stored the message
-	Refused bool // the message was permanently rejected as invalid or damaged, and must not be retried
+	Refused bool // the message was permanently rejected as invalid or damaged, and must not be retried or overtaken in its ordering group
 	// Pending means that the server has not responded to the send yet. The message's ordering group (see [Lane]) must not be sent
 	// meanwhile. The final result arrives in a later call of Settle, with another token. Only a [Scanner] gets such outcomes.
 	Pending bool
@@ -84,7 +84,7 @@ type Outcome struct {
 
 // Stats describes the current backlog of a store.
 type Stats struct {
-	Waiting int       // messages that are to be sent
+	Waiting int       // messages that are to be sent, also those behind a rejected one
 	Refused int       // messages that were permanently rejected as invalid or damaged, and are not retried
 	Oldest  time.Time // when the oldest waiting message was added; zero if none is waiting
 }

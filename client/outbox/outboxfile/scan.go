@@ -89,16 +89,13 @@ func (s *Store) findSendable(tx *bbolt.Tx, f outbox.Filter, n int) (found []outb
 		if err != nil {
 			return nil, err
 		}
-		if t.Refused {
-			continue
-		}
-		head, err := firstSeqInOrderingGroup(tx, lane)
+		head, held, err := headOfOrderingGroup(tx, lane)
 		if err != nil {
 			return nil, err
 		}
 		resume, failed := s.retryAt[lane]
 		waits := (failed || t.Attempts > 0) && (f.UntriedOnly || slices.Contains(f.SkipRetries, topic) || now.Sub(resume) < f.Overdue[topic])
-		if waits || head != 0 && head <= f.After {
+		if waits || held || t.Refused || head != 0 && head <= f.After {
 			blocked[lane] = true
 		} else {
 			found = append(found, decodeEntry(k, v, t))
@@ -115,15 +112,14 @@ func topicOf(value []byte) []byte {
 	return topic
 }
 
-// firstSeqInOrderingGroup returns the sequence number of the oldest message of an ordering group (see outbox.Lane), or 0 if there is none.
-// Permanently rejected messages do not count, nor do messages without an OrderKey, which are not in the index of groups.
-func firstSeqInOrderingGroup(tx *bbolt.Tx, lane int64) (int64, error) {
+// headOfOrderingGroup returns the sequence number of the oldest message of an ordering group (see outbox.Lane), or 0 if there is none. held
+// says that this message was permanently rejected. Messages without an OrderKey are not in the index of groups.
+func headOfOrderingGroup(tx *bbolt.Tx, lane int64) (seq int64, held bool, err error) {
 	prefix := encodeInt64(lane)
-	c := tx.Bucket(orderingGroupsBucket).Cursor()
-	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
-		if t, err := failureRecordOf(tx, k[len(prefix):]); err != nil || !t.Refused {
-			return decodeInt64(k[len(prefix):]), err
-		}
+	k, _ := tx.Bucket(orderingGroupsBucket).Cursor().Seek(prefix)
+	if !bytes.HasPrefix(k, prefix) {
+		return 0, false, nil
 	}
-	return 0, nil
+	t, err := failureRecordOf(tx, k[len(prefix):])
+	return decodeInt64(k[len(prefix):]), t.Refused, err
 }

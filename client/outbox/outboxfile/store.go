@@ -68,13 +68,13 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return nil
 }
 
-// Waiting reports whether an ordering group (see outbox.Lane) has messages that are still to be sent. Only messages with an OrderKey count.
+// Waiting reports whether an ordering group (see outbox.Lane) has messages, even rejected ones. Only messages with an OrderKey count.
 func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		head, err := firstSeqInOrderingGroup(tx, lane)
+		head, _, err := headOfOrderingGroup(tx, lane)
 		waiting = head != 0
 		return err
 	})
@@ -118,7 +118,7 @@ func decodeEntry(key, value []byte, t failureRecord) outbox.Entry {
 }
 
 // Take leases and returns at most n of the oldest messages that can be sent now. It skips permanently rejected messages, and the ordering
-// groups (see outbox.Lane) that wait for a retry.
+// groups (see outbox.Lane) that have one or wait for a retry.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) (taken []outbox.Entry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,7 +143,11 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 				if err != nil {
 					return err
 				}
-				if !t.Refused {
+				_, held, err := headOfOrderingGroup(tx, orderingGroupOf(v))
+				if err != nil {
+					return err
+				}
+				if !t.Refused && !held {
 					taken = append(taken, decodeEntry(k, v, t))
 					continue
 				}
@@ -292,7 +296,11 @@ func (s *Store) List(_ context.Context, after int64, n int) (list []outbox.Entry
 
 // Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(_ context.Context, seqs ...int64) (int, error) {
-	return s.updateMessages("drop from outbox", seqs, deleteMessage)
+	n, err := s.updateMessages("drop from outbox", seqs, deleteMessage)
+	s.mu.Lock()
+	s.unsendable = unsendableRange{} // a rejected message may have held others
+	s.mu.Unlock()
+	return n, err
 }
 
 // Retry makes the given messages due at once, even if they were permanently rejected or are waiting after a failed send. It returns how

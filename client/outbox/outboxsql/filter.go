@@ -18,20 +18,23 @@ type dialectExpressions struct {
 	firstSeq  string // sequence number of the oldest row that is still to be sent in the row's ordering group
 }
 
-const whereUnrejectedInOrderingGroup = " WHERE b.lane = m.lane AND b.refused = 0"
+// retryTimeSQL returns the subquery for retryTime. A permanently rejected row puts that time out of reach.
+func retryTimeSQL(hint string) string {
+	return "(SELECT b.resume + b.refused * 1000000000000000 FROM {t} b" + hint + " WHERE b.lane = m.lane ORDER BY b.refused DESC, b.resume DESC LIMIT 1)"
+}
 
 // postgresAndSQLiteExpressions are the row expressions for PostgreSQL and SQLite. The subquery firstSeq compares the column lane with >=
 // instead of =. With =, PostgreSQL scans the primary key instead of the index on lane if most rows have the same lane.
 var postgresAndSQLiteExpressions = dialectExpressions{
 	topic:     "m.topic",
-	retryTime: "(SELECT MAX(b.resume) FROM {t} b" + whereUnrejectedInOrderingGroup + ")",
+	retryTime: retryTimeSQL(""),
 	firstSeq:  "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
 }
 
 // loadDialectExpressions returns the row expressions for the store's dialect. The table must exist.
 //
 // MySQL needs its own expressions for two reasons. It compares topics without regard to case. It also reads all rows of an ordering group
-// if a subquery uses MAX or has no index hint. The index names for the hints are looked up by the indexes' columns, because a manually
+// if a subquery has no index hint. The index names for the hints are looked up by the indexes' columns, because a manually
 // created table may use other names.
 func (s *Store) loadDialectExpressions(ctx context.Context) (*dialectExpressions, error) {
 	if s.d != sqldb.MySQL {
@@ -53,8 +56,8 @@ func (s *Store) loadDialectExpressions(ctx context.Context) (*dialectExpressions
 	}
 	s.exprs.Store(&dialectExpressions{
 		topic:     "CAST(m.topic AS BINARY)",
-		retryTime: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + whereUnrejectedInOrderingGroup + " ORDER BY b.resume DESC LIMIT 1)",
-		firstSeq:  "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + whereUnrejectedInOrderingGroup + " ORDER BY b.seq LIMIT 1)",
+		retryTime: retryTimeSQL(hints["lane,refused,resume"]),
+		firstSeq:  "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + " WHERE b.lane = m.lane AND b.refused = 0 ORDER BY b.seq LIMIT 1)",
 	})
 	return s.exprs.Load(), nil
 }

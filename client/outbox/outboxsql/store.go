@@ -173,9 +173,9 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error { return s.insertMessages(ctx, tx, ms) })
 }
 
-// Waiting reports whether an ordering group (see outbox.Lane) has messages that are still to be sent.
+// Waiting reports whether an ordering group (see outbox.Lane) has messages, even rejected ones.
 func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
 	err = s.query(ctx, s.db, func(func(...any) error) error { waiting = true; return nil },
-		"SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)
+		"SELECT 1 FROM {t} WHERE lane = ? LIMIT 1", lane)
 	return waiting, err
 }

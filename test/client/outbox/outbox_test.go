@@ -188,34 +188,42 @@ func TestOneThatFailsHoldsUpItsKeyOnly(t *testing.T) {
 	})
 }
 
-func TestRefusedIsSetAside(t *testing.T) {
+func TestARefusedMessageHoldsItsKey(t *testing.T) {
 	each(t, 1000, func(t *testing.T, s outbox.Store) {
 		srv := metaqtest.Start(t, metaqtest.Setting("max-message-bytes", "64KiB"))
 		srv.CreateTopic("orders", 1)
 		large := &client.Message{Topic: "orders", OrderKey: "k", Body: []byte(randomText(200 << 10))}
 		require.NoError(t, s.Add(t.Context(), large, &client.Message{Topic: "orders", OrderKey: "k", Body: []byte("behind it")}))
 		b, stop := run(t, producer(t, srv.Addr()), s)
-		until(t, s, 0, 1)
-		require.Equal(t, []string{"behind it"}, bodies(srv, "orders", "k"))
-		_, kept, err := b.Send(within(t), &client.Message{Topic: "orders", Body: large.Body})
+		until(t, s, 1, 1)
+		require.NoError(t, s.Add(t.Context(), &client.Message{Topic: "orders", OrderKey: "other", Body: []byte("beside it")}))
+		until(t, s, 1, 1)
+		_, kept, err := b.Send(within(t), &client.Message{Topic: "orders", OrderKey: "k", Body: []byte("last")})
+		require.NoError(t, err)
+		require.True(t, kept)
+		require.Empty(t, bodies(srv, "orders", "k"))
+		_, kept, err = b.Send(within(t), &client.Message{Topic: "orders", Body: large.Body})
 		require.False(t, kept, "it would never be sent")
 		_, answered := errors.AsType[*client.ServerError](err)
 		require.True(t, answered)
 
 		list, err := s.List(t.Context(), 0, 10)
 		require.NoError(t, err)
-		require.Len(t, list, 1)
+		require.Len(t, list, 3)
 		require.True(t, list[0].Refused)
 		require.Equal(t, large.ID, list[0].Message.ID)
 		stop()
 		n, err := s.Retry(t.Context(), list[0].Seq)
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
-		until(t, s, 1, 0)
+		until(t, s, 3, 0)
+		run(t, producer(t, srv.Addr()), s)
+		until(t, s, 2, 1)
 		n, err = s.Drop(t.Context(), list[0].Seq, 12345)
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
 		until(t, s, 0, 0)
+		require.Equal(t, []string{"behind it", "last"}, bodies(srv, "orders", "k"))
 	})
 }
 

@@ -87,7 +87,7 @@ class OutboxTest extends Rig {
 
     @ParameterizedTest
     @ValueSource(strings = {"classic", "grpc"})
-    void whatIsNeverAcceptedIsSetAside(String kind) throws Exception {
+    void whatIsNeverAcceptedHoldsItsKey(String kind) throws Exception {
         Database database = Database.file(folder.resolve("a folder?/outbox"));
         Outbox outbox = outbox(database, client(kind, 0).sender());
         metaq.run("topic", "update", name, "--attribute", "limit.size=8");
@@ -99,12 +99,17 @@ class OutboxTest extends Rig {
             Sql.update(c, "UPDATE metaq_outbox SET data = x'0105' WHERE id = 'damaged'");
         });
         outbox.start();
-        await(() -> outbox.stats().waiting() == 0);
-        assertEquals(Collections.singletonList("fits"), stored());
-        assertEquals(3, outbox.stats().refused());
+        await(() -> outbox.stats().refused() == 1);
+        assertFalse(outbox.sendOrKeep(message("last").orderKey("customer").build()));
+        database.transaction(c -> Sql.update(c, "DELETE FROM metaq_outbox WHERE id = 'damaged'"));
+        await(() -> outbox.stats().refused() == 1);
+        assertEquals(Collections.emptyList(), stored());
+        assertEquals(3, outbox.stats().waiting());
         metaq.run("topic", "update", name, "--attribute", "limit.size=100");
-        assertEquals(3, outbox.retryRefused());
-        await(() -> stored().size() == 2);
+        assertEquals(1, outbox.retryRefused());
+        await(() -> stored().size() == 2 && outbox.stats().refused() == 1);
+        assertEquals(Arrays.asList("far-too-long", "fits"), stored());
+        assertEquals(1, outbox.stats().waiting());
     }
 
     @ParameterizedTest

@@ -1,6 +1,5 @@
 package io.metaq.jdbc;
 
-import io.metaq.InvalidMessageException;
 import io.metaq.Sender;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -143,7 +142,7 @@ final class Batch {
         answers.put(entry, problem);
         if (ended) {
             onLateAnswer.run();
-        } else if (!rest.isEmpty() && (problem == null || problem instanceof InvalidMessageException)) {
+        } else if (!rest.isEmpty() && problem == null) {
             offer(rest);
         }
         notifyIfQuiet();

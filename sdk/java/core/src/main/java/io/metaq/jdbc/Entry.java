@@ -24,7 +24,7 @@ final class Entry {
         this.data = data;
     }
 
-    /** It will never be accepted, so it does not hold up its lane. */
+    /** It will never be accepted, so it is not tried again. Its lane waits until somebody deletes or retries it. */
     boolean refused() {
         return problem instanceof InvalidMessageException;
     }

@@ -22,14 +22,16 @@ final class FilterSql {
     FilterSql(Table table, Connection connection) throws SQLException {
         dialect = table.dialect(connection);
         String lane = " WHERE b.lane = m.lane AND b.refused = 0";
-        if (dialect == Dialect.MYSQL) { // it ignores case, and reads the whole lane for MAX or without a hint
+        String time = "b.resume + b.refused * 1000000000000000"; // a refused row holds its lane
+        String latest = " WHERE b.lane = m.lane ORDER BY b.refused DESC, b.resume DESC LIMIT 1)";
+        if (dialect == Dialect.MYSQL) { // it ignores case, and reads the whole lane without a hint
             Map<String, String> hints = hints(table, connection);
             topic = "CAST(m.topic AS BINARY)";
-            resume = "(SELECT b.resume FROM {t} b" + hints.getOrDefault("lane,refused,resume", "") + lane + " ORDER BY b.resume DESC LIMIT 1)";
+            resume = "(SELECT " + time + " FROM {t} b" + hints.getOrDefault("lane,refused,resume", "") + latest;
             head = "(SELECT b.seq FROM {t} b" + hints.getOrDefault("lane,refused,seq", "") + lane + " ORDER BY b.seq LIMIT 1)";
         } else { // for "b.lane = m.lane", PostgreSQL searches the primary key for the head if most rows have one lane
             topic = "m.topic";
-            resume = "(SELECT MAX(b.resume) FROM {t} b" + lane + ")";
+            resume = dialect == Dialect.H2 ? "(SELECT MAX(" + time + ") FROM {t} b WHERE b.lane = m.lane)" : "(SELECT " + time + " FROM {t} b" + latest;
             head = dialect == Dialect.H2 ? "(SELECT MIN(b.seq) FROM {t} b" + lane + ")"
                 : "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)";
         }

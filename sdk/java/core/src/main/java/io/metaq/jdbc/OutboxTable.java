@@ -99,7 +99,7 @@ final class OutboxTable {
 
     boolean isWaiting(OutgoingMessage message) {
         long lane = EntryFormat.lane(message);
-        return !table.separately(c -> table.query(c, row -> true, "SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)).isEmpty();
+        return !table.separately(c -> table.query(c, row -> true, "SELECT 1 FROM {t} WHERE lane = ? LIMIT 1", lane)).isEmpty();
     }
 
     /** The lowest and the highest number of a row, or zeros. A few set-aside rows before the first waiting row do not count. */
