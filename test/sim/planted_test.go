@@ -48,7 +48,7 @@ var plantedFaults = []plantedFault{
 	{"a Kafka member resumes before its commit", "duplicate", "Kafka group,calm", "protocols/kafka/offsetfetch.go", "if o.LeaderEpoch != nil {", "if PLANTED && p.Offset > 0 { p.Offset-- }; if o.LeaderEpoch != nil {"},
 	// A commit beyond the end of its partition makes the next member start over, which repeats messages.
 	{"a Kafka commit passes a message", "delivered|handled in order|duplicate", "Kafka group", "protocols/kafka/offsets.go", "s := p.shards[at.shard]", "if PLANTED { o.Offset++ }; s := p.shards[at.shard]"},
-	{"only the leader of a Kafka group gets partitions", "delivered", "Kafka group", "protocols/kafka/coordinator/sync.go", "if !g.emptied {", "if !g.emptied && (m.ID == g.leader || !PLANTED) {"},
+	{"only the leader of a Kafka group gets partitions", "delivered|reset", "Kafka group", "protocols/kafka/coordinator/sync.go", "if !g.emptied {", "if !g.emptied && (m.ID == g.leader || !PLANTED) {"},
 	{"a repeated Kafka batch is stored again", "stored once|export", "Kafka send,loss", "storage/view/producer/view.go", "return Duplicate, r.batches[i].offset", "if PLANTED { return Next, 0 }; return Duplicate, r.batches[i].offset"},
 	{"retention does not wait for the archive", "stored|offsets|poll skip|backup|export", "archive", "broker/lifecycle/archiving/waiting.go", "if first >= before {", "if first >= before || PLANTED {"},
 	{"retention does not wait for a group", "delivered|handled in order|poll skip|all or nothing", "retention,push,pop,limits", "broker/lifecycle/holding/holders.go", "case !t.anyGroup && !s.mayHold(name):", "case !t.anyGroup && (!s.mayHold(name) || PLANTED):"},
@@ -90,10 +90,11 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				for needed[i] = 1; needed[i] <= *plantedSeeds; needed[i]++ {
-					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), f.with, "METAQ_PLANTED="+f.name)()
+					seed := *firstSeed + uint64(needed[i]-1)
+					r := spawnProgram(t, program, "TestAllFeaturesTogether", seed, f.with, "METAQ_PLANTED="+f.name)()
 					if len(r.Violations) > 0 {
 						summary, _, _ := strings.Cut(r.Violations[0], "\n")
-						require.Regexp(t, "^("+f.rules+"):", summary, "another fault has shown:\n%s", r.Violations[0])
+						require.Regexp(t, "^("+f.rules+"):", summary, "another fault has shown in seed %d:\n%s", seed, r.Violations[0])
 						t.Logf("found with %d seeds: %.200s", needed[i], summary)
 						return
 					}

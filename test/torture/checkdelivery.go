@@ -18,11 +18,12 @@ type groupChecker struct {
 	restarts         []restart
 
 	resent map[resendCase]bool // the results of mayBeResent for the message that is being checked
+	held   map[liteQueue]bool  // the results of holds
 }
 
 func newGroupChecker(c *checker, g *group) *groupChecker {
 	own := c.disturbances.where(func(e *event) bool { return e.group != nil && e.group.name == g.name })
-	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), resent: map[resendCase]bool{}}
+	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), resent: map[resendCase]bool{}, held: map[liteQueue]bool{}}
 	k.changes = own.where(func(e *event) bool { return e.kind == membership && (e.group == g || !g.broadcast) })
 	for _, m := range c.topic.messages {
 		k.hangs = append(k.hangs, m.find(handled, g).where(func(e *event) bool { return e.end-e.start > syncTime/10 })...)

@@ -28,6 +28,17 @@ func (c *groupChecker) unlessHeld(m *message, why excuse) excuse {
 
 // holds reports whether the group is known to have had an offset that holds a message, before retention began to delete.
 func (c *groupChecker) holds(m *message) bool {
+	at := liteQueue{m.lite, m.shard()}
+	held, known := c.held[at]
+	if !known {
+		held = c.findHold(m)
+		c.held[at] = held
+	}
+	return held
+}
+
+// findHold reads all messages of the topic. Its result depends only on the shard and the lite topic of m.
+func (c *groupChecker) findHold(m *message) bool {
 	g := c.group
 	if g.queue || slices.ContainsFunc(c.replays, func(e *event) bool {
 		return e.feature == firstOffsetsName && e.group.topic == c.topic && e.outcome == succeeded && !c.losses.overlaps(e.start, e.end)

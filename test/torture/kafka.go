@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -62,12 +63,21 @@ func (a *actor) newKafkaClient(options func(*kafkaClient) []kgo.Opt) *kafkaClien
 	return k
 }
 
+// removedDialTime bounds the wait for a node that has left the cluster. franz-go asks each broker that it knows several times, and must find a
+// present one within routeAge.
+const removedDialTime = time.Second
+
 func (a *actor) dialKafka(ctx context.Context, network, address string) (net.Conn, error) {
 	if strings.HasPrefix(address, nodeAlias) {
 		host, _, _ := net.SplitHostPort(a.anyNode()) // the environment has made it
 		address = net.JoinHostPort(host, kafkaPort)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	limit := callTime
+	host, _, _ := net.SplitHostPort(address) // a wrong address fails below
+	if !slices.ContainsFunc(a.servers(), func(node string) bool { return strings.HasPrefix(node, host+":") }) {
+		limit = removedDialTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return a.dial(ctx, network, address)
 }
