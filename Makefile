@@ -52,7 +52,7 @@ SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenari
 MATRICES := TheMatrixOfGuards|TheMatrixOfConnections|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
 MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse|EachChangeOfShape
 # These try every state, byte, write or button.
-EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint
+EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint|EachWayMeetsEachChange
 # make test leaves all these to make test-slow, and by -short also the clusters of internal/server.
 SLOW    := $(HISTORIES)|$(SETUPS)|$(MATRICES)|$(EXHAUSTIVE)
 SLOW_IN  = $(filter-out ./internal/server/,$(sort $(dir $(shell grep -rlE --include='*_test.go' '^func [[:alnum:]_]*($(SLOW))' ./*_test.go ./client ./cmd ./internal ./message ./metaqtest))))

@@ -30,7 +30,8 @@ type Client struct {
 	grace          context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed
 	abort          context.CancelFunc
 	running        sync.WaitGroup
-	poolsResponses atomic.Bool // a Puller was created with ReuseMemory, so response buffers come from a pool
+	chains         atomic.Uint32 // counts the sendSequencers of its producers
+	poolsResponses atomic.Bool   // a Puller was created with ReuseMemory, so response buffers come from a pool
 
 	mu        sync.Mutex
 	producers map[string]*Producer

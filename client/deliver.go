@@ -29,6 +29,9 @@ const respNoSuchQueue = protocol.RespInvalidParameter
 // An asynchronous send runs this loop on a goroutine, and only if its first attempt has failed or cannot start at once.
 func (p *Producer) sendWithRetries(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
 	var cause error // the error to report; an attempt that ctx interrupted does not replace an earlier error
+	if tried > 0 {
+		p.stats.retried.Add(1)
+	}
 	for serverDown := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attemptSend(ctx, send)
 		if err == nil {
@@ -288,6 +291,10 @@ func (send *pendingSend) handleAsyncResponse(answer *protocol.Command, err error
 
 // retryOrFailAsyncSend schedules a retry of an asynchronous send after a failed attempt. If no retry is allowed, it reports the failure.
 func (p *Producer) retryOrFailAsyncSend(send *pendingSend, err error) {
+	if send.sequencer != nil && errors.Is(err, cluster.ErrOutOfOrder) { // the server has not looked at it, so this was no attempt
+		send.sequencer.enqueueBlockedSend(send)
+		return
+	}
 	if p.o.retries > 0 && p.isRetryable(err) && p.grace.Err() == nil {
 		if send.sequencer == nil {
 			go p.runRemainingAttempts(send.ctx, send, 1)

@@ -48,11 +48,12 @@ type pendingSend struct {
 	merged      *merge.Batch[mergedBatchEntry] // the messages of a batch of automatically merged sends; parts is then nil
 
 	// The following fields preserve the order of asynchronous sends that must use a specific queue.
-	sequencer *sendSequencer
-	number    int64     // sequence number that the sequencer assigned to the send
-	attempts  int       // failed attempts that count against the option Retries
-	sendAlone bool      // the next attempt must be the sequencer's only request in flight
-	deadline  time.Time // when SendLimit expires, counted from when the sequencer first blocked the send
+	sequencer  *sendSequencer
+	number     int64     // sequence number that the sequencer assigned to the send
+	chainFlags int32     // of the current attempt; see protocol.FlagFollows
+	attempts   int       // failed attempts that count against the option Retries
+	sendAlone  bool      // the next attempt must be the sequencer's only request in flight
+	deadline   time.Time // when SendLimit expires, counted from when the sequencer first blocked the send
 
 	resultObservers []func(Sent, error) // result callbacks of the observers and the tracer
 	sent            Sent                // result of the send, if err is nil
@@ -323,7 +324,7 @@ func (send *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 		code = protocol.ReqSendBatchMessage
 	}
 	at := len(dst)
-	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag|protocol.FlagLargeProperties, "")
+	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag|protocol.FlagLargeProperties|send.chainFlags, "")
 	dst = send.appendHeaderFields(send.signed.AppendFields(dst))
 	dst = protocol.EndBinary(dst, at)
 	protocol.EndHead(dst, at, len(send.body))

@@ -18,11 +18,13 @@ import (
 // sendSequencer preserves the order of asynchronous sends that must use a specific queue, for example because of an OrderKey. A producer
 // has one sequencer for each pair of a topic and a broker.
 //
-// Normally the sequencer only numbers the sends and writes them at once, because one connection preserves their order. The sequencer stalls
+// Normally the sequencer only numbers the sends and writes them at once, because one connection preserves their order, and MetaQ refuses those
+// behind a refused one (see protocol.FlagFollows). The sequencer stalls
 // when a send must be retried, or cannot use the same connection as the sends in flight. New sends are then blocked: they wait in a list.
 // One goroutine waits for the outstanding responses, completes the oldest blocked send alone, and then writes the others in order.
 type sendSequencer struct {
-	p *Producer
+	p     *Producer
+	chain int32 // its number on the client's connections
 
 	sending sync.Mutex // held while a send is numbered and written to its connection; guards next and retired
 	next    int64      // sequence number for the next message
@@ -91,7 +93,7 @@ func (p *Producer) addSequencer(to merge.Target) *sendSequencer {
 	if len(t.byTarget) >= sequencerCleanupThreshold {
 		maps.DeleteFunc(t.byTarget, func(_ merge.Target, s *sendSequencer) bool { return s.retireIfIdle() })
 	}
-	s := &sendSequencer{p: p}
+	s := &sendSequencer{p: p, chain: int32(p.c.chains.Add(1)%protocol.MaxChain + 1)}
 	s.idle.L, t.byTarget[to] = &s.mu, s
 	return s
 }
@@ -148,7 +150,10 @@ func (s *sendSequencer) tryBeginRequest(send *pendingSend, wasBlocked bool) bool
 	case send.createsTopic && !s.topicExists:
 		return false
 	}
-	s.link = send.link
+	s.link, send.chainFlags = send.link, s.chain<<protocol.ChainShift
+	if s.inFlight > 0 {
+		send.chainFlags |= protocol.FlagFollows
+	}
 	s.inFlight++
 	return true
 }
@@ -170,6 +175,7 @@ func (s *sendSequencer) endRequest() {
 // enqueueBlockedSend makes a send wait until the earlier sends have been written, or until its deadline. It starts drainBlockedSends if
 // that goroutine is not running.
 func (s *sendSequencer) enqueueBlockedSend(send *pendingSend) {
+	send.chainFlags = 0
 	h := &blockedSend{send: send, number: send.number, sendAlone: send.sendAlone, ctx: send.ctx, cancel: func() {}}
 	if _, ok := send.ctx.Deadline(); !ok {
 		if send.deadline.IsZero() {

@@ -102,6 +102,22 @@ func TestRefusedMessagesAreRepeatedInOrder(t *testing.T) {
 	require.Empty(t, b.errs)
 }
 
+func TestNoMessageOvertakesOneThatARateLimitHasRefused(t *testing.T) {
+	eachWayToSend(t, func(t *testing.T, opts ...client.ProducerOption) {
+		srv := metaqtest.Start(t)
+		srv.CreateTopic("T", 1, "limit.messages=200")
+		b := newBurster(t, srv.Addr(), append(opts, client.Retries(1000))...)
+		pace := time.Tick(10 * time.Millisecond)
+		for range 100 { // 800 a second, so that the limit refuses some and would take later ones
+			b.start(8)
+			<-pace
+		}
+		b.requireInOrder(srv.Messages)
+		require.Empty(t, b.errs)
+		require.Positive(t, b.client.Stats().Resent)
+	})
+}
+
 // heldBurster has sent one message and lost its connection. It gets no new one before connect is called.
 func heldBurster(t *testing.T, srv *metaqtest.Server, opts ...client.ProducerOption) (b *burster, connect func()) {
 	var away atomic.Bool

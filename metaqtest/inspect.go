@@ -42,7 +42,7 @@ type Message struct {
 // attribute has the form "name=value", such as "dedup=unique-key".
 func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 	s.t.Helper()
-	if err := s.broker().Admin(adminCaller).Counted().PutTopic(context.Background(), newTopicConfig(name, queues, attributes)); err != nil {
+	if err := s.broker().Admin(adminCaller).AtOnce().PutTopic(context.Background(), newTopicConfig(name, queues, attributes)); err != nil {
 		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
 	}
 }

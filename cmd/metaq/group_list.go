@@ -73,6 +73,7 @@ type groupLag struct {
 	Members   int   `json:"members"`
 	Lag       int64 `json:"lag"`
 	LagMillis int64 `json:"lag_ms"`
+	Held      bool  `json:"held,omitempty"`
 }
 
 // readLags reads the lag of all groups. The result is nil for a server without MetaQ's use cases.
@@ -87,7 +88,7 @@ func readLags(ctx context.Context, server *cli.Admin, c *admin.Client) (map[stri
 	}
 	lags := map[string]*groupLag{}
 	for _, g := range groups {
-		lags[g.Name] = &groupLag{g.Members, g.Lag, g.LagMillis}
+		lags[g.Name] = &groupLag{g.Members, g.Lag, g.LagMillis, g.Held}
 	}
 	return lags, nil
 }
@@ -107,7 +108,11 @@ func listGrid(groups []listedGroup, withLag bool) cli.Grid {
 			switch {
 			case !withLag:
 			case i == 0 && g.groupLag != nil:
-				row = append(row, g.Members, g.Lag, ageText(g.Lag, g.LagMillis))
+				age := fmt.Sprint(ageText(g.Lag, g.LagMillis))
+				if g.Held {
+					age += " (held)"
+				}
+				row = append(row, g.Members, g.Lag, age)
 			default:
 				row = append(row, "-", "-", "-")
 			}

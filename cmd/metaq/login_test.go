@@ -126,6 +126,7 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 		"offset":          "--group G --topic T", "offset reset": "--group G --topic T --to earliest", "offset clone": "--group H --from G --topic T",
 		"export": "--topic T --to " + t.TempDir(), "export rocketmq": "--to " + l.server,
 		"timer": "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id, "txn branch list": "", "txn kafka list": "",
+		"txn abandoned list": "", "txn abandoned resume": "broker-a 1", "txn abandoned dismiss": "broker-a 1",
 		"cluster": "n:1", "cluster status": "", "cluster spools": "", "cluster takeover": "", "cluster show": "", "cluster config": "", "cluster rebalance": "", "cluster recover": "--shard broker-a",
 	}
 	secret := l.saved("wrong")

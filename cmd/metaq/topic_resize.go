@@ -23,7 +23,7 @@ func newTopicResize() *cobra.Command {
 		Use:   "resize TOPIC",
 		Short: "Give a topic more or fewer shards and queues, and keep the order of its keys",
 		Long: "Changes on how many shards a topic is written, and how many queues it has on each. Producers go on meanwhile.\n" +
-			"For an ordered or FIFO topic this takes up to two steps of 40 s, in which ordered consumers get some messages later.\n" +
+			"If a consumer may need the order of keys, this takes up to two steps of 40 s, in which ordered consumers get some messages later.\n" +
 			"The server completes the change also if the command is interrupted. Queues that are no longer written are still read.\n" +
 			"With --drain, the server removes those queues as soon as nothing is pending there.",
 		Example: "  metaq topic resize orders --shards 6\n  metaq topic resize orders --queues 12 --keep-order --dry-run",
@@ -33,7 +33,7 @@ func newTopicResize() *cobra.Command {
 	server, dryRun := cli.APIFlags(cmd), cli.DryRunFlag(cmd)
 	cmd.Flags().IntVar(&r.Shards, "shards", 0, "shards on which the topic is written")
 	cmd.Flags().Int32VarP(&r.Queues, "queues", "n", 0, "queues that are written on each shard")
-	cmd.Flags().BoolVar(&r.KeepOrder, "keep-order", false, "keep the order of each key, although the topic is not marked as ordered")
+	cmd.Flags().BoolVar(&r.KeepOrder, "keep-order", false, "keep the order of each key, even if no consumer seems to need it")
 	cmd.Flags().BoolVar(&r.Drain, "drain", false, "then remove the queues that are only read, when nothing is pending there; a resize without it calls that off")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.DryRun = *dryRun
@@ -102,7 +102,7 @@ func describeRoute(route resizing.Route) string {
 }
 
 func describeResize(topic string, r manage.Resize, dryRun bool) string {
-	verb, order := "is", "Keys move to other queues at once: --keep-order would keep their order"
+	verb, order := "is", "Keys move to other queues at once, because no consumer seems to need their order: --keep-order would keep it"
 	if dryRun {
 		verb = "would be"
 	}

@@ -17,7 +17,7 @@ func newTxn() *cobra.Command {
 		Short:   "List, show, commit and roll back open transactions, XA branches and Kafka transactions",
 		Example: "  metaq txn list\n  metaq txn show 1048576\n  metaq txn commit 1048576 --yes",
 	})
-	cmd.AddCommand(newTxnList(), newTxnShow(), newTxnCommit(), newTxnRollback(), newTxnResume(), newTxnBranch(), newTxnKafka())
+	cmd.AddCommand(newTxnList(), newTxnShow(), newTxnCommit(), newTxnRollback(), newTxnResume(), newTxnAbandoned(), newTxnBranch(), newTxnKafka())
 	return cmd
 }
 

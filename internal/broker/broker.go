@@ -304,7 +304,7 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = collector.New(collector.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Missed: b.Missed, Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Holding: b.retention.Holding,
+		Missed: b.Missed, Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Holding: b.sampleHolding,
 		Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
@@ -367,8 +367,10 @@ func (b *Broker) Group(name string) (entry.Group, bool) { return b.store.Group(n
 // Admin returns the administrative API, acting for a caller.
 func (b *Broker) Admin(c *Caller) *admin.Admin { return b.admin.For(c) }
 
-// SetGuard has all changes of topics pass a guard. Call it before the first request.
-func (b *Broker) SetGuard(g admin.Guard) { b.admin.Guard = g }
+// SetGuard has all changes of topics pass a guard, and keep the order where that is needed. Call it before the first request.
+func (b *Broker) SetGuard(g admin.Guard, order admin.OrderCheck) {
+	b.admin.Guard, b.admin.OrderCheck = g, order
+}
 
 // ClockSet runs all scheduled work that is due, and waits for it. Call it after changing the clock; otherwise the work begins within a
 // second.

@@ -60,13 +60,14 @@ func (l *Loop) refuseSend(to Reply, err error) {
 }
 
 // delaySend keeps a send until its delay is over and the delayed sends before it are stored.
-func (l *Loop) delaySend(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) {
+func (l *Loop) delaySend(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) (accepted bool) {
 	if admitted.Delay == 0 && !l.b.node.Reserve(delayedSize(r)) {
 		l.refund(admitted, r)
 		l.refuseSend(to, errTooManyDelayed)
-		return
+		return false
 	}
 	l.enqueueDelayed(string(r.Topic), admitted.Delay, delayedSend{to: to, size: delayedSize(r), caller: c, admitted: admitted, request: r.Clone()})
+	return true
 }
 
 // formatPoll is the pause between two checks whether the data format is raised.

@@ -3,6 +3,7 @@ package broker
 import (
 	"encoding/json"
 
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/holding"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
@@ -21,7 +22,8 @@ const publishedHolders = 10
 func (b *Broker) assembleRetention(o *Options) {
 	src := holding.Sources{
 		Store: b.store, Records: b.Records, Clients: b.Clients, Missed: b.Missed, FirstPopped: b.pops.FirstPopped, FirstNewLetters: b.letters.FirstNew,
-		Broadcast: b.slowestBroadcaster, FolderFormat: o.FolderFormat,
+		FirstAbandoned: func() []message.QueueOffset { return b.letters.FirstNew(letters.Abandoned) },
+		Broadcast:      b.slowestBroadcaster, FolderFormat: o.FolderFormat,
 	}
 	if routes := o.Routes; routes != nil {
 		src.Routes = func(topic string) Routes { return routes(b, topic) }
@@ -35,6 +37,21 @@ func (b *Broker) assembleRetention(o *Options) {
 			b.store.Log.Debug("the list of holders for metaq doctor is not up to date", "error", err)
 		}
 	}
+}
+
+// sampleHolding adds the current counts of abandoned transactions and undelivered timers to the leader's latest measurements.
+func (b *Broker) sampleHolding() sample.Holding {
+	h := b.retention.Holding()
+	if !b.Leader().Here {
+		return h
+	}
+	h.Abandoned, h.Undelivered = b.Holding.Unclaimed(message.TopicTransactionStale), b.Holding.Unclaimed(message.TopicUndelivered)
+	if h.Abandoned > 0 { // some behind the first new one may have been dealt with
+		if set, err := b.letters.Read(letters.Abandoned); err == nil {
+			h.Abandoned = set.Counts().New
+		}
+	}
+	return h
 }
 
 // slowestBroadcaster is [holding.Sources.Broadcast].

@@ -18,24 +18,25 @@ import (
 )
 
 // Send stores a message or a batch, and answers when it is durable. It creates a missing topic if that is allowed. A send that exceeds a
-// rate limit is delayed.
-func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
+// rate limit is delayed. The result is false if the send is refused already.
+func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) (accepted bool) {
 	if len(r.Topic) > 0 && r.Topic[0] == '%' && !r.Batch {
 		if group, ok := retries.IsReport(r.Topic, r.Properties); ok {
 			l.report(c, group, r, to)
-			return
+			return true
 		}
 	}
 	var load admission.Load // filled in place: copying a literal stalls the processor
 	load.Topic, load.Body, load.Batch, load.PropertyBytes = r.Topic, r.Body, r.Batch, len(r.Properties)
-	load.Memory, load.OneWay = delayedSize(r), to.OneWay
+	load.Memory, load.OneWay, load.Follows = delayedSize(r), to.OneWay, r.Follows
 	switch admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load); {
 	case err != nil:
 		l.refuseSend(to, err)
+		return false
 	case admitted.Delay > 0 || len(l.delayed) > 0 && l.delayed[to.Conn][string(r.Topic)] != nil:
-		l.delaySend(admitted, c, r, to)
+		return l.delaySend(admitted, c, r, to)
 	default:
-		l.store(admitted, c, r, to)
+		return l.store(admitted, c, r, to)
 	}
 }
 
@@ -46,7 +47,7 @@ func (l *Loop) Available(topic []byte, shard string) bool {
 }
 
 // store adds a send to the pass's batch, after the send has passed admission and waited for its delay.
-func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) {
+func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) (accepted bool) {
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
 	producer := l.b.senders.Sends(c, r.Producer)
 	if l.pass.send.Full(r) { // a batch has a largest size
@@ -55,8 +56,7 @@ func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Requ
 	}
 	ticket, err := l.pass.send.Send(admitted, r)
 	if err != nil {
-		l.sendFailed(admitted, r, to, err)
-		return
+		return l.sendFailed(admitted, r, to, err)
 	}
 	if producer != nil && l.pass.tx.Admission.Policy.Environment != "" {
 		producer.Messages.Add(int64(ticket.Count()))
@@ -68,7 +68,7 @@ func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Requ
 	}
 	f.importance = max(f.importance, l.pass.limit.Importance(r.Topic))
 	if to.OneWay {
-		return
+		return true
 	}
 	at := len(f.keys)
 	if r.Batch {
@@ -80,23 +80,25 @@ func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Requ
 	f.sends = append(f.sends, pendingSend{})
 	s := &f.sends[len(f.sends)-1] // filled in place: copying a literal stalls the processor
 	s.to, s.ticket, s.key, s.keyTo = to, ticket, int32(at), int32(len(f.keys))
+	return true
 }
 
 // sendFailed goes on with a send that the pass did not take.
-func (l *Loop) sendFailed(admitted admission.AdmittedSend, r *sending.Request, to Reply, err error) {
+func (l *Loop) sendFailed(admitted admission.AdmittedSend, r *sending.Request, to Reply, err error) (accepted bool) {
 	if errors.Is(err, store.ErrCold) {
 		if r.LargeProperties && !l.b.store.HasFormat(sending.OverflowFormat) {
 			l.delayForFormat(admitted, r, to)
-			return
+			return true
 		}
 		own := r.Clone()
 		if l.b.pool.Go(l.detach(to, func(ctx context.Context, to Reply) error { return l.b.sendCold(ctx, admitted, own, to) }), true) {
-			return
+			return true
 		}
 		err = errPoolFull
 	}
 	l.refund(admitted, r)
 	l.b.answerSend(to, nil, err)
+	return false
 }
 
 // sendCold is the Task of a send whose topic or light queues have to be made first.

@@ -38,6 +38,18 @@ func (s *Settings) put(name, value string) error {
 	return nil
 }
 
+// After returns the settings that would be in force after [Reload.Set] of values from [CheckLive].
+func (s *State) After(values map[string]string) Settings {
+	next := s.Settings
+	for name, value := range values {
+		if value == Unset {
+			value = s.Configured.value(name)
+		}
+		_ = next.put(name, value) // CheckLive has accepted it
+	}
+	return next
+}
+
 // with returns s with the overrides applied. The error is a *ProblemsError.
 func (s Settings) with(overrides map[string]Override) (Settings, error) {
 	var problems []string

@@ -41,7 +41,7 @@ var clusterSettings = []Setting{
 	}, {
 		Name: "shard-drain-time", Group: "Cluster", Default: "40s", Reloadable: true,
 		Help: "How long a shard that is [being removed](cluster.md#removing-shards) still takes sends of producers with old routes, and how long each step of " +
-			"[resizing an ordered topic](scale.md#resizing-a-topic) waits for them. Official clients ask for routes every 30 s.",
+			"[a resize](scale.md#resizing-a-topic) waits for them. Official clients ask for routes every 30 s.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.ShardDrainTime }, 0, 24*time.Hour),
 	}, {
 		Name: "cluster-secret-file", Group: "Cluster",

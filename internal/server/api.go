@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -29,9 +30,10 @@ const leaderStreams = "leader"
 // openAPI creates the router to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
-	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Bindings: bindings{n}}
+	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Retention: n.planRetention, Host: n.storeHostOf, Bindings: bindings{n}}
 	if n.cluster != nil {
 		admin.ForgetShard = n.forgetShard
+		admin.InLayout = func(shard string) bool { return shards.Layout(n.broker).Find(shard) != nil }
 		o.Cluster = &leader.Cluster{
 			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow,
 			Dial: func(ctx context.Context, node uint64) (net.Conn, error) {
@@ -40,6 +42,7 @@ func (n *Server) openAPI() {
 		}
 	}
 	n.router = leader.New(o)
+	admin.Anonymous = func() []string { return n.kafka.Anonymous() }
 	admin.RouteAge, admin.Throttled = func() time.Duration { return n.settings().ShardDrainTime }, daemon.Throttle(n.log, refusedEvery)
 	admin.Assignment = func(group string) manage.Assignment { return n.kafka.Assignment(group) }
 	n.manage = manage.New(n.router, admin)

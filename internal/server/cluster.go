@@ -197,7 +197,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 }
 
 func (n *Server) saveLayout(ctx context.Context, l placement.Layout) error {
-	return shards.SaveLayout(ctx, n.broker, l, n.cluster.ScalesOut())
+	return shards.SaveLayout(ctx, n.broker, l)
 }
 
 // scaling is [cluster.Options.Scaling]. It takes no lock, because a change of settings waits for the node.

@@ -197,7 +197,7 @@ func TestANewShardElectsWithoutOneOfItsFounders(t *testing.T) {
 		}
 		l := shards.Layout(all[leader].broker)
 		l.Shards = append(l.Shards[:3], placement.Shard{Name: "broker-d", Nodes: l.Shards[0].Nodes, Preferred: all[2].addr, Founders: founders, Epoch: 1})
-		return shards.SaveLayout(t.Context(), all[leader].broker, l, false)
+		return shards.SaveLayout(t.Context(), all[leader].broker, l)
 	})
 	until(t, func() error { return unless(len(all[0].Shards()) == 4) })
 	all[0].at("broker-d").sends(t, "T")

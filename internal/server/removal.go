@@ -16,8 +16,8 @@ import (
 func (n *Server) openRemoval() {
 	n.removal = removal.New(removal.Options{
 		Control: n.broker, Manage: n.manage, Operator: n.cluster.Operator, Log: daemon.Throttle(n.log, refusedEvery),
-		Layout: func() placement.Layout { return shards.Layout(n.broker).Clone() },
-		Save:   n.saveLayout, KeepsOrder: n.cluster.ScalesOut,
+		Layout:    func() placement.Layout { return shards.Layout(n.broker).Clone() },
+		Save:      n.saveLayout,
 		Changed:   func() <-chan struct{} { return shards.LayoutChanged(n.broker) },
 		DrainTime: func() time.Duration { return n.settings().ShardDrainTime },
 	})

@@ -101,12 +101,13 @@ func (n *Server) describeShard(shard string) (list []protocol.Setting) {
 
 // set changes settings of the running server (UPDATE_BROKER_CONFIG).
 func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
+	changes, discard := withoutDiscard(changes)
 	values, err := daemon.CheckLive(changes, n.settings().Settings)
 	if err == nil {
 		err = n.prepare(ctx, values)
 	}
 	if err == nil {
-		err = n.overrideFor(ctx, values, by)
+		err = n.guardRetention(ctx, by, values, "", discard, func() error { return n.overrideFor(ctx, values, by) })
 	}
 	if err != nil {
 		return invalidSettings(err)

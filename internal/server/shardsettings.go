@@ -139,7 +139,8 @@ func (n *Server) configure(s daemon.State) {
 }
 
 // setOnShard changes settings for a request that names one of several shards. remark tells the caller which changes apply to all shards.
-func (n *Server) setOnShard(ctx context.Context, only string, changes map[string]string, by *broker.Caller) (remark string, err error) {
+func (n *Server) setOnShard(ctx context.Context, only string, given map[string]string, by *broker.Caller) (remark string, err error) {
+	changes, discard := withoutDiscard(given)
 	before := n.settingsOf(only).Settings
 	values, err := daemon.CheckLive(changes, before)
 	if err == nil {
@@ -153,11 +154,11 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 		remark = "the change of " + strings.Join(common, ", ") + " applies to all shards; only " + strings.Join(shardSettings, ", ") + " can differ between them"
 	}
 	if len(common) == len(values) {
-		return remark, n.set(ctx, changes, by)
+		return remark, n.set(ctx, given, by)
 	}
 	ctx, cancel := n.broker.Audit.WithGracePeriod(ctx)
 	defer cancel()
-	if err := n.overrideShards(ctx, values, by.Actor(), only); err != nil {
+	if err := n.guardRetention(ctx, by, values, only, discard, func() error { return n.overrideShards(ctx, values, by.Actor(), only) }); err != nil {
 		return "", invalidSettings(err)
 	}
 	after := n.settingsOf(only).Settings

@@ -72,7 +72,7 @@ func (c *apiClient) open(ctx context.Context, n *node, method, path string, body
 	if err != nil {
 		return nil, err
 	}
-	if response.StatusCode/100 == 2 && response.StatusCode != http.StatusMultiStatus {
+	if response.StatusCode/100 == 2 {
 		return response.Body, nil
 	}
 	defer response.Body.Close()
@@ -180,7 +180,7 @@ func (l *load) sendByHTTP(c *apiClient, n *node, i int) {
 
 // noteWrongStatus records a refusal that a node which stops, or a change of leader, does not explain.
 func (l *load) noteWrongStatus(err error) {
-	if e, ok := errors.AsType[*statusError](err); ok && e.status != http.StatusServiceUnavailable && e.status != http.StatusMultiStatus {
+	if e, ok := errors.AsType[*statusError](err); ok && e.status != http.StatusServiceUnavailable {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.faults = append(l.faults, e.text)

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 func init() {
@@ -51,6 +52,7 @@ func (a *actor) postBatch(ctx context.Context, batch []*message) []result {
 	var page manage.Page[messaging.Outcome]
 	err := a.api().Do(ctx, http.MethodPost, a.topic.path()+"/batch", map[string]any{"messages": list}, &page)
 	results := slices.Repeat([]result{httpResult(err)}, len(batch))
+	problem.DecodeItems(err, &page.Items)
 	for i, item := range page.Items {
 		if item.Problem != nil {
 			results[i] = httpResult(item.Problem)

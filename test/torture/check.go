@@ -15,7 +15,7 @@ type checker struct {
 	faults, losses, forks, powerCuts, lostDisks, clockShifts, removals, expiries timeline
 	outages                                                                      timeline // in which a shard may lack its leader, or clients their connections
 	downtimes                                                                    timeline // in which no name server may answer
-	queueChanges, limits                                                         timeline // of the topic
+	queueChanges                                                                 timeline // of the topic
 
 	unclaimed int            // offsets that retention has deleted, and whose messages nobody knows
 	absences  map[int]excuse // by number, why a message that was stored is no longer there
@@ -31,7 +31,7 @@ func newChecker(h *history, t *topic) *checker {
 		history: h, Coverage: Coverage{}, topic: t, absences: map[int]excuse{}, groups: map[*group]*groupChecker{},
 		faults: all.where(ofKind(fault)), losses: all.where(ofKind(loss)), removals: all.where(removesShard), outages: all.where(isOutage),
 		powerCuts: all.where(having(CutsPower)), lostDisks: all.where(having(LosesDisk)), clockShifts: all.where(having(ShiftsClock)),
-		expiries: ofTopic.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)), limits: ofTopic.where(having(Throttles)),
+		expiries: ofTopic.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)),
 	}
 	c.downtimes = c.outages.where(func(e *event) bool { return mayDeposeLeader(e) || e.traits&Forks != 0 || e.feature == restartName })
 	c.forks = c.losses.where(having(Forks))

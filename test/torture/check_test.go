@@ -76,7 +76,6 @@ var sentences = map[excuse]string{
 	changedLeader:  "the leader changes before the offset is committed",
 	changedQueues:  "When that number changes, keys move to other queues",
 	otherFilter:    "a message that several filters select may come once for each of them",
-	rateLimit:      "refuses one message and accepts a later one",
 	startingNode:   "has just started keeps its old access rules",
 }
 

@@ -39,7 +39,7 @@ func (c *checker) checkKeyOrder(m *message) {
 	}
 	renewed := !slices.Contains(m.follows.copies, before) && c.removals.on(after.shard).overlaps(start, end)
 	inFlight := m.repeated && m.events[0].start <= sends[0].end
-	why = cmp.Or(why, rateLimit.when(inFlight && c.limits.overlaps(start, end)), moved.when(inFlight), removedShard.when(renewed))
+	why = cmp.Or(why, moved.when(inFlight), removedShard.when(renewed))
 	if before.sameQueue(after) && c.breaks("key order", before.offset > after.offset, why) {
 		c.violate("key order", nil, []*message{m.follows, m}, "%s has overtaken %s", m, m.follows)
 	}

@@ -23,10 +23,10 @@ func prefetchesFirst(s *script) { s.first().find(delivered, s.group)[0].actor = 
 
 var orderAnomalies = []anomaly{
 	{
-		name: "overtaking", rule: "key order", play: overtaking, why: rateLimit, cause: operates(Throttles, 0, 9),
+		name: "overtaking", rule: "key order", play: overtaking, why: changedQueues, cause: operates(MovesKeys, 0, 9),
 		misses: misses{
-			"earlier": operates(Throttles, 0, 1), "another topic": happens(event{kind: operation, traits: Throttles, topic: &topic{}}, 0, 9),
-			"a synchronous send": both(operates(Throttles|MovesKeys, 0, 9), func(s *script) { s.messages[1].repeated = false }),
+			"earlier": operates(MovesKeys, -61, -60), "another topic": happens(event{kind: operation, traits: MovesKeys, topic: &topic{}}, 0, 9),
+			"a synchronous send": both(operates(MovesKeys, 0, 9), func(s *script) { s.messages[1].repeated = false }),
 		},
 	},
 	{name: "salvaged out of order", rule: "key order", play: overtaking, why: announcedLoss, cause: forks(shardA, 2, 3), misses: misses{"later": forks(shardA, 4, 9)}},

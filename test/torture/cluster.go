@@ -60,7 +60,6 @@ const (
 	ShiftsClock                    // delays and leases may end early
 	MovesKeys                      // order keys may get other queues
 	Replays                        // a group gets messages again
-	Throttles                      // sends may be refused while later ones pass
 	LosesData                      // the end of a log may be lost, and the cluster then announces that
 	Forks                          // what is lost comes back by a salvage
 	NeedsData                      // an operation that is not repeated after such a loss

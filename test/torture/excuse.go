@@ -21,7 +21,6 @@ const (
 	changedLeader  excuse = "change of leader"
 	changedQueues  excuse = "change of queues"
 	otherFilter    excuse = "other filter"
-	rateLimit      excuse = "rate limit"
 	startingNode   excuse = "starting node"
 )
 

@@ -7,15 +7,14 @@ import (
 )
 
 func init() {
-	register(feature{name: "limits", traits: Throttles, manage: limitTemporarily})
+	register(feature{name: "limits", manage: limitTemporarily})
 }
 
 // limitTemporarily slows the topic or a group, or holds a group with its breaker. No promise but the order of asynchronous sends depends on that.
 func limitTemporarily(a *actor) {
 	g := pick(a.random, a.topic.groups...)
 	limit := map[string]int{"messages": 1 + a.below(5)}
-	topicLimit := "/limits/topic/" + a.topic.name
-	path := pick(a.random, topicLimit, "/limits/group/"+g.name, "")
+	path := pick(a.random, "/limits/topic/"+a.topic.name, "/limits/group/"+g.name, "")
 	set := func() error { return a.administer(http.MethodPatch, path, limit, nil) }
 	lift := func() error { return a.administer(http.MethodDelete, path, nil, nil) }
 	if path == "" {
@@ -23,11 +22,7 @@ func limitTemporarily(a *actor) {
 		set = func() error { return a.administer(http.MethodPost, path+"/open", nil, nil) }
 		lift = func() error { return a.administer(http.MethodPost, path+"/close", nil, nil) }
 	}
-	e := a.operation(path)
-	if path != topicLimit {
-		e.traits &^= Throttles
-	}
-	a.interrupt(e, path, set, lift)
+	a.interrupt(a.operation(path), path, set, lift)
 }
 
 // interrupt records an operation that sets something, and lifts it after a while.

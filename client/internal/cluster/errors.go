@@ -24,9 +24,12 @@ var (
 	ErrLeaderless = errors.New("the node reaches no leader")
 	ErrStopping   = errors.New("the broker stops")
 	ErrRecalled   = errors.New("recalled before")
+	ErrOutOfOrder = errors.New("an earlier message was refused")
 )
 
-var details = map[string]error{protocol.DetailNoLeader: ErrLeaderless, protocol.DetailStopping: ErrStopping, protocol.DetailRecalled: ErrRecalled}
+var details = map[string]error{
+	protocol.DetailNoLeader: ErrLeaderless, protocol.DetailStopping: ErrStopping, protocol.DetailRecalled: ErrRecalled, protocol.DetailOutOfOrder: ErrOutOfOrder,
+}
 
 // Detail returns the error for a response's detail field, or nil.
 func Detail(answer *protocol.Command) error { return details[answer.Detail()] }

@@ -43,8 +43,9 @@ type Features struct {
 	Letters      *letters.Ledger
 	Audit        *audit.Trail
 	Windows      *dedup.View
-	// Guard is set on the control shard, before the first request.
-	Guard Guard
+	// Guard and OrderCheck are set on the control shard, before the first request.
+	Guard      Guard
+	OrderCheck OrderCheck
 }
 
 // Admin runs administrative operations for one caller, whose name is logged with each change. All methods may block.
@@ -53,6 +54,9 @@ type Admin struct {
 	caller *clients.Caller
 	// counted says that the caller has already refused or discarded what its changes of topics would lose.
 	counted bool
+	// discards says that the caller gives up the order of keys where a change cannot keep it.
+	discards bool
+	atOnce   bool // see AtOnce
 }
 
 // For returns an Admin that acts on behalf of the caller c.

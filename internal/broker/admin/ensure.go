@@ -38,7 +38,7 @@ func (a *Admin) ensurePartitioned(ctx context.Context, name string) error {
 		return err
 	}
 	count := a.f.Store.Config().DefaultQueues
-	if err := a.setPartitions(ctx, &PartitionRequest{Topic: name, Count: count}); err != nil {
+	if err := a.setPartitions(ctx, &PartitionRequest{Topic: name, Count: count}, false); err != nil {
 		return err
 	}
 	a.f.Store.Log.Info("topic created by a send", "topic", name, "partitions", count, "client", a.caller.Addr.String())

@@ -12,7 +12,12 @@ import (
 type Guard func(ctx context.Context, old *entry.Topic, after map[string]entry.Topic) error
 
 // Counted returns an Admin that skips the [Guard], for a caller that has counted what its change takes.
-func (a *Admin) Counted() *Admin { return &Admin{f: a.f, caller: a.caller, counted: true} }
+func (a *Admin) Counted(discards bool) *Admin {
+	return &Admin{f: a.f, caller: a.caller, counted: true, discards: discards}
+}
+
+// AtOnce returns an Admin for tests, whose changes take no steps, whatever is pending.
+func (a *Admin) AtOnce() *Admin { return &Admin{f: a.f, caller: a.caller, counted: true, atOnce: true} }
 
 func (a *Admin) guard(ctx context.Context, name, only string, edit TopicEdit) error {
 	if a.counted || a.f.Guard == nil {

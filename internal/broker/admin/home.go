@@ -58,9 +58,9 @@ func (a *Admin) assignHomeShard(t, old *entry.Topic, keepOrder bool) error {
 }
 
 // checkOneWindow refuses a change after which a topic deduplicates and is written on several shards, unless that is so already. Each shard
-// knows only its own messages, and producers choose the shard.
+// knows only its own messages, and producers choose the shard. old is nil for a new topic.
 func (a *Admin) checkOneWindow(old *entry.Topic, after map[string]entry.Topic) error {
-	if !hasSeveralWindows(after) || hasSeveralWindows(old.Configs(a.allShards())) {
+	if old == nil || !hasSeveralWindows(after) || hasSeveralWindows(old.Configs(a.allShards())) {
 		return nil
 	}
 	return refusal.New(refusal.InvalidParameter, "topic %s cannot deduplicate while it is written on several shards, because a repeat may go to another shard: "+

@@ -142,6 +142,26 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	return list
 }
 
+// maxCountedLeases bounds the offsets that LeasedBefore looks at.
+const maxCountedLeases = 1 << 18
+
+// LeasedBefore counts the messages of a queue before an offset that a group has popped and not acknowledged.
+func (a *Admin) LeasedBefore(group, topic string, queue int32, before message.QueueOffset) (n int64) {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	first, out := a.f.Popping.Oldest(group, topic, queue)
+	r := message.Record{Topic: []byte(topic), QueueID: queue}
+	for r.QueueOffset = first; r.QueueOffset < before && n < int64(out); r.QueueOffset++ {
+		if r.QueueOffset-first == maxCountedLeases {
+			return int64(out)
+		}
+		if a.f.Popping.IsLeased(group, &r) {
+			n++
+		}
+	}
+	return n
+}
+
 // IsLeased reports whether a group has popped a message and not yet acknowledged it.
 func (a *Admin) IsLeased(group string, r *message.Record) bool {
 	a.f.Store.Shard.RLock()

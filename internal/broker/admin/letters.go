@@ -18,7 +18,7 @@ func (a *Admin) ResendStep(ctx context.Context, group string, step retries.Step)
 
 // Dismiss marks the listed dead letters that are still new as dismissed, and returns their number. The caller audits the change.
 func (a *Admin) Dismiss(ctx context.Context, group string, list []letters.Letter) (int64, error) {
-	n, err := a.f.Letters.Dismiss(ctx, group, list)
+	n, err := a.f.Letters.MarkNew(ctx, group, list, letters.Dismissed)
 	a.f.Meters.Stats.Dismissed.Add(n)
 	return n, err
 }

@@ -47,9 +47,10 @@ func (a *Admin) putTopics(ctx context.Context, topics []NamedEdit, only string, 
 			return "", withListIndex(err, i, len(topics), t.Name)
 		}
 	}
+	plan := topicPlan{rows: map[string]*entry.Topic{}, needs: a.orderNeedsOf(ctx, only, topics...), defines: defines}
+	defer func() { a.awaitFirstSteps(ctx, plan.changes...) }() // a step needs the lock
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	plan := topicPlan{rows: map[string]*entry.Topic{}, defines: defines}
 	for i := range topics {
 		if err := a.addToPlan(ctx, &plan, topics[i], only); err != nil {
 			return "", withListIndex(err, i, len(topics), topics[i].Name)
@@ -71,8 +72,9 @@ func (a *Admin) putTopics(ctx context.Context, topics []NamedEdit, only string, 
 type topicPlan struct {
 	changes []*topicChange
 	rows    map[string]*entry.Topic // by name, as they will be
-	created int                     // new topics
-	windows int                     // messages by which the deduplication windows grow
+	needs   map[string]OrderNeed
+	created int // new topics
+	windows int // messages by which the deduplication windows grow
 	warning string
 	defines bool // see DefineTopics
 }
@@ -94,7 +96,7 @@ func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t NamedEdit, onl
 		}
 		old = plan.rows[t.Name]
 	}
-	change, warning, err := a.planTopic(ctx, t.Name, old, only, t.Edit)
+	change, warning, err := a.planTopic(ctx, t.Name, old, only, t.Edit, plan.needs[t.Name])
 	plan.warning = cmp.Or(plan.warning, warning)
 	if err != nil || change == nil {
 		return err

@@ -78,12 +78,6 @@ func (a *Admin) Transactions(behind message.Position, group string, limit int) t
 	return a.f.Transactions.List(behind, group, limit)
 }
 
-// ResumeTransaction restarts the status checks for an abandoned transaction, whose message is at the given log position.
-func (a *Admin) ResumeTransaction(ctx context.Context, stale message.Position) error {
-	change := audit.Change{Action: "resume", Kind: "transaction", Name: fmt.Sprint(int64(stale))}
-	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return a.f.Transactions.Resume(ctx, stale, a.caller.Actor()) })
-}
-
 // TrimQueues immediately removes from the queue indexes the messages that retention has deleted.
 func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
 

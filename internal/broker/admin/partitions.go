@@ -71,13 +71,14 @@ func (a *Admin) SetPartitions(ctx context.Context, r *PartitionRequest) error {
 	if err := a.checkTopicName(r.Topic); err != nil {
 		return err
 	}
+	inSteps := !r.refill && !r.DryRun && a.orderNeed(ctx, r.Topic) == KnownOrder // Kafka's clients see the read queues, which come at once
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	return a.setPartitions(ctx, r)
+	return a.setPartitions(ctx, r, inSteps)
 }
 
 // REQUIRES: Registry.Changing.
-func (a *Admin) setPartitions(ctx context.Context, r *PartitionRequest) error {
+func (a *Admin) setPartitions(ctx context.Context, r *PartitionRequest, inSteps bool) error {
 	old, shards := a.topicRow(r.Topic), a.allShards()
 	row, edited, err := a.planPartitions(r, old, shards)
 	if err != nil || r.DryRun {
@@ -93,6 +94,11 @@ func (a *Admin) setPartitions(ctx context.Context, r *PartitionRequest) error {
 	change, err := a.changeOf(ctx, old, row, edited)
 	if err != nil || change == nil {
 		return err
+	}
+	if inSteps {
+		if err := a.planSteps(change, KnownOrder); err != nil {
+			return err
+		}
 	}
 	if err := a.storeTopics(ctx, change); err != nil {
 		return err
@@ -170,7 +176,10 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 	if table.Extended(row, shards).Len() != r.Count {
 		return nil, nil, refusal.New(refusal.InvalidQueue, "topic %s has partitions that are not read: first raise its read queues with `metaq topic update`", r.Topic)
 	}
-	return row, edited, a.checkQueueChange(old, row)
+	if old != nil {
+		err = cmp.Or(a.CheckNotResizing(old), a.checkOneWindow(old, row.Configs(shards)))
+	}
+	return row, edited, err
 }
 
 // spreadQueues gives each new queue to the shard with the fewest. The name breaks ties, so that small topics lie on different shards.

@@ -19,7 +19,7 @@ import (
 type ResizeRequest struct {
 	Shards    int
 	Queues    int32 // on each shard
-	KeepOrder bool  // also if the topic is not marked as ordered
+	KeepOrder bool  // also if no consumer seems to need that
 	DryRun    bool
 	Drain     bool // see resizing.Resize
 }
@@ -52,6 +52,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	if err := a.checkTopicName(name); err != nil {
 		return nil, false, err
 	}
+	r.KeepOrder = r.KeepOrder || a.orderNeed(ctx, name) != NoOrder
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	t := a.topicRow(name)
@@ -76,7 +77,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 		}
 	}
 	if keepsOrder && len(routes) > 1 {
-		return routes, true, a.beginResize(ctx, t, routes, r.Drain)
+		return routes, true, a.storeResize(ctx, name, a.newResize(t, routes, r.Drain))
 	}
 	_, draining := a.ResizingOrDraining(t)
 	if draining { // it would take the new route for its own
@@ -86,7 +87,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 		err = a.setRoute(ctx, t, from, to, to)
 	}
 	if err == nil && r.Drain {
-		err = a.beginResize(ctx, t, []resizing.Route{to}, true)
+		err = a.storeResize(ctx, name, a.newResize(t, []resizing.Route{to}, true))
 	}
 	return routes, keepsOrder, err
 }
@@ -115,27 +116,13 @@ func errResizing(topic string) error {
 	return refusal.New(refusal.Conflict, "topic %s is being resized: wait for that to end; `metaq topic show %[1]s` names the step", topic)
 }
 
-// checkQueueChange refuses other numbers of queues during a resize, whose next step would overwrite them, and queues that defeat
-// deduplication. old is nil for a new topic.
-func (a *Admin) checkQueueChange(old, row *entry.Topic) error {
-	if old == nil {
-		return nil
-	}
-	sameQueues := func(x, y entry.Topic) bool { return x.ReadQueues == y.ReadQueues && x.WriteQueues == y.WriteQueues }
-	if _, busy := a.Resizing(old); busy && !maps.EqualFunc(old.Configs(a.allShards()), row.Configs(a.allShards()), sameQueues) {
-		return errResizing(old.Name)
-	}
-	return a.checkOneWindow(old, row.Configs(a.allShards()))
-}
-
 // AfterResize returns a topic with the queues that it has when its resize has ended. Without a resize it returns t.
 func (a *Admin) AfterResize(t *entry.Topic) *entry.Topic {
 	r, busy := a.Resizing(t)
 	if !busy {
 		return t
 	}
-	last := r.Routes[len(r.Routes)-1]
-	return new(a.withRoute(t, r.Routes[r.Step], last, last))
+	return new(a.withRoute(t, a.RouteOf(t), r.Last(), r.Last()))
 }
 
 // targetRoute checks a request, and chooses the shards that are added.
@@ -193,12 +180,16 @@ func (a *Admin) chooseExtraShards(t *entry.Topic, has []string, count int) ([]st
 	return placer.Choose(free, count), nil
 }
 
-// beginResize stores a resize for the control shard's leader to carry out. REQUIRES: Registry.Changing.
-func (a *Admin) beginResize(ctx context.Context, t *entry.Topic, routes []resizing.Route, drain bool) error {
+func (a *Admin) newResize(t *entry.Topic, routes []resizing.Route, drain bool) *resizing.Resize {
+	return &resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes, Drain: drain}
+}
+
+// storeResize stores a resize for the control shard's leader to carry out. REQUIRES: Registry.Changing.
+func (a *Admin) storeResize(ctx context.Context, topic string, r *resizing.Resize) error {
 	if err := a.f.Store.RequireFormat(ctx, entry.FormatScaleOut); err != nil {
 		return err
 	}
-	return a.f.Records.Write(ctx, resizing.Resizes.Put(t.Name, resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes, Drain: drain}))
+	return a.f.Records.Write(ctx, resizing.Resizes.Put(topic, *r))
 }
 
 // SetRoute switches a topic to the route of one step of a resize. All queues of the final route are readable from the first step on, so
@@ -210,7 +201,7 @@ func (a *Admin) SetRoute(ctx context.Context, name string, r *resizing.Resize, s
 	if t == nil || t.ID != r.TopicID {
 		return nil
 	}
-	return a.setRoute(ctx, t, r.Routes[step-1], r.Routes[step], r.Routes[len(r.Routes)-1])
+	return a.setRoute(ctx, t, r.Routes[step-1], r.Routes[step], r.Last())
 }
 
 // setRoute stores the result of withRoute. REQUIRES: Registry.Changing.
@@ -237,98 +228,23 @@ func (a *Admin) withRoute(old *entry.Topic, from, to, read resizing.Route) entry
 		} else if !there {
 			own = like
 		}
-		own.ReadQueues, own.WriteQueues = max(own.ReadQueues, read[shard]), to[shard]
+		own.ReadQueues, own.WriteQueues = max(own.ReadQueues, read[shard], to[shard]), to[shard]
 		configs[shard] = own
 	}
-	row := configs[HomeShardOf(old)]
-	if HomeShardOf(old) == "" || len(configs) > 1 {
-		for shard, own := range configs {
-			own.Attributes = maps.Clone(own.Attributes)
-			delete(own.Attributes, entry.AttributeShard)
-			configs[shard] = own
-		}
-		row = entry.Combine(configs, shards)
+	return a.rowOf(old, configs)
+}
+
+// rowOf returns the row of a topic with other configurations. A topic that gets a second shard loses its home shard.
+func (a *Admin) rowOf(t *entry.Topic, configs map[string]entry.Topic) entry.Topic {
+	if home := HomeShardOf(t); home != "" && len(configs) == 1 {
+		return configs[home]
 	}
-	return row
-}
-
-// ConfineOrdered keeps the ordered topics that are on all shards from spreading to a new shard, and returns their names.
-func (a *Admin) ConfineOrdered(ctx context.Context) (names []string, err error) {
-	shards := a.allShards()
-	err = a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command {
-		if !IsOrdered(t) {
-			return nil
-		}
-		c := a.confineCommand(t, shards)
-		if c != nil {
-			names = append(names, t.Name)
-		}
-		return c
-	})
-	return names, err
-}
-
-// SpreadOrdered begins to resize topics so that they are also written on some new shards.
-func (a *Admin) SpreadOrdered(ctx context.Context, names, added []string) error {
-	return a.resizeEach(ctx, names, func(from resizing.Route) resizing.Route {
-		to := maps.Clone(from)
-		for _, shard := range added {
-			to[shard] = from[from.Shards()[0]]
-		}
-		return to
-	})
-}
-
-// OrderedOn names the ordered topics that are written on some shards and also on others, or whose resize concerns those shards.
-func (a *Admin) OrderedOn(shards []string) (names []string) {
-	topics, _, _ := a.f.Registry.Topics()
-	for i := range topics {
-		t := &topics[i]
-		if !IsOrdered(t) {
-			continue
-		}
-		route := a.RouteOf(t)
-		r, busy := a.Resizing(t)
-		uses := func(route resizing.Route) bool { return len(withoutShards(route, shards)) < len(route) }
-		if busy && slices.ContainsFunc(r.Routes, uses) || uses(route) && len(withoutShards(route, shards)) > 0 {
-			names = append(names, t.Name)
-		}
+	for shard, own := range configs {
+		own.Attributes = maps.Clone(own.Attributes)
+		delete(own.Attributes, entry.AttributeShard)
+		configs[shard] = own
 	}
-	return names
-}
-
-// WithdrawOrdered begins to resize topics so that they are no longer written on some shards.
-func (a *Admin) WithdrawOrdered(ctx context.Context, names, shards []string) error {
-	return a.resizeEach(ctx, names, func(from resizing.Route) resizing.Route { return withoutShards(from, shards) })
-}
-
-func withoutShards(route resizing.Route, shards []string) resizing.Route {
-	route = maps.Clone(route)
-	maps.DeleteFunc(route, func(shard string, _ int32) bool { return slices.Contains(shards, shard) })
-	return route
-}
-
-// resizeEach starts a resize of each named topic. It skips topics that are already being resized, or that would have no write queues left.
-func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from resizing.Route) resizing.Route) error {
-	a.f.Registry.Changing.Lock()
-	defer a.f.Registry.Changing.Unlock()
-	for _, name := range names {
-		t := a.topicRow(name)
-		if t == nil {
-			continue
-		}
-		from := a.RouteOf(t)
-		if _, busy := a.Resizing(t); busy || len(from) == 0 {
-			continue
-		}
-		if to := target(from); len(to) > 0 && !maps.Equal(from, to) {
-			_, draining := a.ResizingOrDraining(t)
-			if err := a.beginResize(ctx, t, resizing.Plan(from, to, a.LayoutOf(t).Partitions), draining); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return entry.Combine(configs, a.allShards())
 }
 
 // barriersDeletion returns the command that deletes this shard's barriers of a topic, if there are any.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -43,15 +44,17 @@ func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit
 	if err := a.guard(ctx, name, only, edit); err != nil {
 		return "", err
 	}
+	need := a.orderNeedsOf(ctx, only, NamedEdit{name, edit})[name]
+	var change *topicChange
+	defer func() { a.awaitFirstSteps(ctx, change) }() // a step needs the lock
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	ctx, done := a.auditTopic(ctx, name)
+	audited, done := a.auditTopic(ctx, name)
 	defer done()
-	change, warning, err := a.planTopic(ctx, name, a.topicRow(name), only, edit)
-	if err != nil || change == nil {
+	if change, warning, err = a.planTopic(audited, name, a.topicRow(name), only, edit, need); err != nil || change == nil {
 		return warning, err
 	}
-	return warning, a.storeTopics(ctx, change)
+	return warning, a.storeTopics(audited, change)
 }
 
 func (a *Admin) checkTopicName(name string) error {
@@ -77,12 +80,15 @@ func (a *Admin) topicRow(name string) *entry.Topic {
 
 // topicChange is a checked change of a topic that is not stored yet.
 type topicChange struct {
-	old, row *entry.Topic // old is nil for a new topic
-	edited   *entry.Topic // a configuration that was changed
+	old, row *entry.Topic     // old is nil for a new topic
+	edited   *entry.Topic     // a configuration that was changed
+	resize   *resizing.Resize // that leads to the write queues which were asked for; nil if row has them
 }
 
 // planTopic checks an edit. The change is nil if the topic stays as it is. REQUIRES: Registry.Changing.
-func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, warning string, err error) {
+func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit, need OrderNeed) (
+	change *topicChange, warning string, err error,
+) {
 	switch {
 	case only != "":
 		change, warning, err = a.editOnShard(ctx, name, old, only, edit)
@@ -92,7 +98,10 @@ func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, on
 		change, err = a.editUniform(ctx, name, old, true, edit)
 	}
 	if err == nil && change != nil {
-		err = a.checkQueueChange(old, change.row)
+		err = a.checkOneWindow(old, change.row.Configs(a.allShards()))
+	}
+	if err == nil && change != nil {
+		err = a.planSteps(change, need)
 	}
 	return change, warning, err
 }
@@ -174,7 +183,7 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 			return nil, err
 		}
 	}
-	return &topicChange{old, row, edited}, nil
+	return &topicChange{old: old, row: row, edited: edited}, nil
 }
 
 // requireRetentionFormat raises the data format if the topic needs that on any shard. old is nil for a new topic.
@@ -219,6 +228,11 @@ func (a *Admin) storeTopics(ctx context.Context, changes ...*topicChange) error 
 	}
 	for _, c := range changes {
 		a.warnUnread(c.edited, c.row)
+		if c.resize != nil {
+			if err := a.storeResize(ctx, c.row.Name, c.resize); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -13,11 +13,12 @@ const DelayedTopic = message.SystemTopicPrefix + "delayed_exchanges"
 // Load describes the messages that a request wants to store, for rights and rate limits.
 type Load struct {
 	Part
-	More   []Part // of a request with several topics
-	Memory int    // bytes that the request takes while it waits for a limit
-	OneWay bool
-	Reply  bool // the messages are replies
-	NoWait bool // the request is refused instead of delayed
+	More    []Part // of a request with several topics
+	Memory  int    // bytes that the request takes while it waits for a limit
+	OneWay  bool
+	Reply   bool // the messages are replies
+	NoWait  bool // the request is refused instead of delayed
+	Follows bool // the limits have admitted an earlier part of the same request, so they only charge this one
 }
 
 // Part is a message, or a batch of them, for one topic.
@@ -74,12 +75,15 @@ func CheckSend(s *State, limits Limiter, id *Identity, load *Load) (AdmittedSend
 	if limits == nil || load.More == nil && limits.Unlimited(load.Topic, id.User) {
 		return AdmittedSend{sender: id}, nil
 	}
-	delay, err := limits.Delay(id.User, *load)
-	if err != nil {
-		return AdmittedSend{}, err
+	admitted := AdmittedSend{sender: id}
+	if !load.Follows {
+		var err error
+		if admitted.Delay, err = limits.Delay(id.User, *load); err != nil {
+			return AdmittedSend{}, err
+		}
 	}
 	limits.Charge(id.User, *load)
-	return AdmittedSend{id, delay}, nil
+	return admitted, nil
 }
 
 // CheckSender is the part of [CheckSend] that is repeated after a delay: the rights.

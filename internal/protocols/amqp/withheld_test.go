@@ -1,6 +1,7 @@
 package amqp_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 )
 
@@ -65,10 +67,7 @@ func TestABindingThatDoesNotActKeepsTheCopiesOfEachWayToPublish(t *testing.T) {
 		tx.publishWith("later", "", "delayed", headers("x-delay", 1))
 		call[*wire.TxCommitOK](tx, &wire.TxCommit{})
 		r.do(http.MethodPost, "/topics/source/batch", object{"messages": []object{{"body": "forwarded"}}}, nil)
-		var page manage.Page[routing.Published]
-		plain := object{"body": "http"}
-		r.do(http.MethodPost, "/exchanges/orders/publish", object{"messages": []object{plain}}, &page)
-		for _, one := range page.Items[0].Copies {
+		for _, one := range r.publishInPart("withheld", object{"body": "http"})[0].Copies {
 			require.Nil(t, one.Problem)
 			require.Equal(t, one.Topic != "open", one.DeadLetter != nil && strings.Contains(one.Skipped, "binding "+one.Topic+" is "+one.Topic), "%+v", one)
 		}
@@ -109,7 +108,7 @@ func TestAWithheldCopyKeepsItsPriorityItsKeyAndItsDelay(t *testing.T) {
 	require.Equal(t, "9 7 5 3 0", c.drain("ranked"))
 
 	one := object{"body": "x", "tag": "keyed", "order_key": "customer-7"}
-	r.do(http.MethodPost, "/exchanges/orders/publish", object{"messages": []object{one, one, one, one}}, nil)
+	r.publishInPart("withheld", one, one, one, one)
 	r.resend("keyed", 4)
 	r.do(http.MethodPost, "/topics/keyed/batch", object{"messages": []object{one}}, nil)
 	var page manage.Page[struct{ Queue int }]
@@ -139,10 +138,18 @@ func TestAPublishIsNotConfirmedIfItsDeadLetterIsRefused(t *testing.T) {
 	r.do(http.MethodPatch, "/topics/%25DLQ%25"+letters.BindingGroup("paused"), object{"attributes": object{"limit.size": "2"}}, nil)
 	c.publish("orders", "", "refused")
 	require.Contains(t, c.refused(wire.PreconditionFailed, nil).Text, "limit.size")
-	var page manage.Page[routing.Published]
-	r.do(http.MethodPost, "/exchanges/orders/publish", object{"messages": []object{{"body": "refused"}}}, &page)
-	for _, one := range page.Items[0].Copies {
+	for _, one := range r.publishInPart("partly-stored", object{"body": "refused"})[0].Copies {
 		require.Equal(t, one.Topic == "paused", one.Problem != nil)
 		require.Empty(t, one.Skipped)
 	}
+}
+
+// publishInPart publishes to the exchange orders by HTTP, and returns the items of the error.
+func (r *rig) publishInPart(code string, messages ...object) (items []routing.Published) {
+	r.t.Helper()
+	err := r.try(http.MethodPost, "/exchanges/orders/publish", object{"messages": messages}, nil)
+	require.True(r.t, problem.DecodeItems(err, &items), err)
+	p, _ := errors.AsType[*problem.Problem](err)
+	require.Equal(r.t, code, p.Code)
+	return items
 }

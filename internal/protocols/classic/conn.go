@@ -26,8 +26,9 @@ type conn struct {
 	hostHex []byte      // the address part of offset message ids
 	// fingerprint is that of the last heartbeat that told all subscriptions.
 	fingerprint     int32
-	largeProperties atomic.Bool // a request has had protocol.FlagLargeProperties
-	link            *proxy.Link // gets the answers first; nil if they go straight to the session
+	largeProperties atomic.Bool    // a request has had protocol.FlagLargeProperties
+	brokenChains    map[int32]bool // those of which a send was refused; see protocol.FlagFollows
+	link            *proxy.Link    // gets the answers first; nil if they go straight to the session
 }
 
 // conn returns the connection state of a session.

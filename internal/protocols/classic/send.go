@@ -21,10 +21,25 @@ import (
 // sendMessage serves SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE on the event loop.
 func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r sending.Request
-	if w.decodeSend(&r, conn, c) {
-		w.loop.Send(conn.who, &r, conn.reply(c, sendTag(&r)))
+	chain := c.Flag >> protocol.ChainShift & protocol.MaxChain
+	if len(conn.brokenChains) > 0 && conn.brokenChains[chain] {
+		if c.Flag&protocol.FlagFollows != 0 {
+			conn.Refused(conn.reply(c, tagSend), errChainBroken)
+			return nil
+		}
+		delete(conn.brokenChains, chain)
+	}
+	if accepted := w.decodeSend(&r, conn, c) && w.loop.Send(conn.who, &r, conn.reply(c, sendTag(&r))); !accepted && chain != 0 {
+		if conn.brokenChains == nil {
+			conn.brokenChains = map[int32]bool{}
+		}
+		conn.brokenChains[chain] = true
 	}
 	return nil
+}
+
+var errChainBroken = &refusal.Error{
+	Reason: refusal.Busy, Detail: refusal.OutOfSequence, Text: "an earlier message was refused, and this one must not overtake it: nothing was stored",
 }
 
 // decodeSend decodes a request, which is valid until the next one, or refuses it.

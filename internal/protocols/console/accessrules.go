@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -100,10 +101,11 @@ func (v *view) words(name string) []string {
 
 // storedRule returns the rule that the URL names, or else the defaults for a new rule.
 func (v *view) storedRule() access.Rule {
-	list, _ := v.Access.Rules(v.caller, v.Param("user")) // an unknown user is reported by the change
+	named := v.r.URL.Query()                               // the form may name another
+	list, _ := v.Access.Rules(v.caller, named.Get("user")) // an unknown user is reported by the change
 	for _, u := range list {
 		for _, r := range u.Rules {
-			if u.User == v.Param("user") && r.Policy == v.Param("policy") && slices.Contains([]string{r.Resource, names.ShownInText(r.Resource)}, v.Param("resource")) {
+			if u.User == named.Get("user") && r.Policy == named.Get("policy") && slices.Contains([]string{r.Resource, names.ShownInText(r.Resource)}, named.Get("resource")) {
 				return r
 			}
 		}
@@ -111,12 +113,23 @@ func (v *view) storedRule() access.Rule {
 	return access.Rule{Policy: admission.Custom, Decision: admission.Allow}
 }
 
+// replaceRule sets a rule, and then deletes the one that was being edited if that has another user, policy or resource.
+func (v *view) replaceRule(old, rule access.Rule) error {
+	user := v.r.URL.Query().Get("user")
+	err := v.Access.PutRules(v.ctx, v.caller, v.Param("user"), []access.Rule{rule})
+	same := user == v.Param("user") && old.Policy == cmp.Or(rule.Policy, admission.Custom) && names.ShownInText(old.Resource) == names.ShownInText(rule.Resource)
+	if err != nil || old.Resource == "" || same || v.storedRule().Resource == "" {
+		return err
+	}
+	return v.Access.DeleteRules(v.ctx, v.caller, user, old.Policy, old.Resource)
+}
+
 func (v *view) setAccessRule() (*action, error) {
 	old := v.storedRule()
 	rule := access.Rule{Policy: v.Param("policy"), Resource: v.Param("resource"), Actions: v.words("actions"), Sources: v.words("sources"), Decision: v.Param("decision")}
 	return &action{
 		title: v.T("Set rule"), back: at("keys", "rules"), undo: v.T("Delete the rule, or enter the old values again. The history shows them."),
-		effect: v.T("Replaces the user's rule with the same policy and resource. It counts at once, also on open connections."),
+		effect: v.T("Replaces the rule that you edit, and the user's rule with the same policy and resource. It counts at once, also on open connections."),
 		fields: []ui.Field{
 			v.Field("User", "user", "").Needed(),
 			v.Field("Resource", "resource", "").Needed().WithHint(v.T("Such as Topic:orders, Group:billing, Topic:shop-*, Cluster:* or *.")),
@@ -126,7 +139,7 @@ func (v *view) setAccessRule() (*action, error) {
 			v.Field("Client addresses", "sources", strings.Join(old.Sources, ", ")).WithHint(v.T("Such as 10.1.0.0/16, with commas. Empty means all.")),
 			v.Choice("Policy", "policy", old.Policy, v.NamedOptions(policies, admission.Custom, admission.Default)...),
 		},
-		do: func() error { return v.Access.PutRules(v.ctx, v.caller, v.Param("user"), []access.Rule{rule}) },
+		do: func() error { return v.replaceRule(old, rule) },
 	}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // ineffectiveAttributes are the topic attributes that have no effect, and therefore get no form field.
@@ -20,7 +21,7 @@ func (v *view) attributeFields(old map[string]string, creating bool, except ...s
 			continue
 		}
 		f := v.Field("Value", "attribute."+a.Name, old[a.Name]).WithHint(v.Lookup("attribute/"+a.Name, a.Help))
-		f.Label = a.Name
+		f.Label, f.Folded = a.Name, f.Value == "" && old[a.Name] == "" && a.Name != entry.AttributeRetentionTime
 		if a.Values != nil {
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(nil, a.Values...)...)
 		}

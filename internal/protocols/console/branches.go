@@ -32,6 +32,7 @@ func (v *view) branchTable() (ui.Block, error) {
 		t.Add(kit.Mono(ui.Clip(previewBytes, b.XID)).WithNote(strings.TrimSpace(b.Shard+" "+b.User)), kit.Text(v.T(branchStates[b.State])),
 			kit.Text(strings.Join(shownTopics(b.Topics), ", ")).WithNote(v.T("%s sent, %s acknowledged", kit.Count(b.Sends), kit.Count(b.Acks))), v.When(b.Prepared), buttons)
 	}
+	t.Summary = v.LeftOut(list.Total - len(list.Items))
 	return v.Card("XA branches", t), nil
 }
 

@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"html"
@@ -47,6 +48,7 @@ type button struct{ page, address string }
 // presser is a user who follows every link and presses every button.
 type presser struct {
 	*browser
+	root           *browser // an administrator
 	user, password string
 	hook           string
 	actions        *http.ServeMux
@@ -152,6 +154,28 @@ func (p *presser) fill(page answer, form string) url.Values {
 	return values
 }
 
+// changeCount counts the audited changes, and the stored messages of the topic to which buttons send.
+func (p *presser) changeCount() string {
+	var changes struct{ Items []struct{ ID string } }
+	var own struct{ Messages int }
+	p.root.api(http.MethodGet, "/audit?limit=1", "", &changes)
+	_ = json.Unmarshal([]byte(p.root.do(http.MethodGet, "/api/v1/topics/own", "", "").html), &own) // the topic is deleted at the end
+	return fmt.Sprint(changes, own)
+}
+
+// pressAgain submits a form that has succeeded as a double click does, and then as a page does that has been open for too long.
+func (p *presser) pressAgain(address string, form url.Values, first answer) {
+	before := p.changeCount()
+	submit := func() answer {
+		return p.do(http.MethodPost, "/console/"+address, "application/x-www-form-urlencoded", form.Encode())
+	}
+	again := submit()
+	require.Equal(p, []any{first.status, first.address, first.code()}, []any{again.status, again.address, again.code()}, address)
+	form.Set("ticket", "of-another-leader")
+	require.NotEqual(p, http.StatusOK, submit().status, address)
+	require.Equal(p, before, p.changeCount(), address)
+}
+
 // press opens an action, makes its dry run if it needs one, and confirms it.
 func (p *presser) press(b button) {
 	a := p.get(b.address)
@@ -160,7 +184,11 @@ func (p *presser) press(b button) {
 		a = p.get(address + "?" + p.fill(a, forms[0]).Encode())
 	}
 	if forms := mainForms.FindAllString(a.html, -1); len(forms) > 0 && strings.HasPrefix(forms[len(forms)-1], `<form method="post"`) {
-		a = p.do(http.MethodPost, "/console/"+a.address, "application/x-www-form-urlencoded", p.fill(a, forms[len(forms)-1]).Encode())
+		address, form := a.address, p.fill(a, forms[len(forms)-1])
+		a = p.do(http.MethodPost, "/console/"+address, "application/x-www-form-urlencoded", form.Encode())
+		if !a.refused() && !strings.HasPrefix(a.address, "sign-in") {
+			p.pressAgain(address, form, a)
+		}
 	} else if a.status == http.StatusOK {
 		a.status = http.StatusNoContent // there is nothing to confirm
 	}
@@ -183,7 +211,7 @@ func (b *browser) furnishOddities(owner string) {
 		b.act("messages/send", "topic", topic, "body", "x")
 	}
 	b.act("groups/own-group/reset?topic=own&to=earliest")
-	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "own-group", "threshold", "0", "for", "0")
+	b.act("alarms/rules/edit", "kind", "group-held", "subject", "own-group", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "kind", "lag", "subject", "own-group", "hours", "1")
 	b.act("groups/own-group/hold")
 	b.act("topics/read-only/edit", "writable", "false")
@@ -197,14 +225,14 @@ func (b *browser) furnishOddities(owner string) {
 	require.NoError(b, c.Close())
 	b.act("groups/dissolved/delete", "confirm", "dissolved")
 	b.act("topics/deleted/delete", "confirm", "deleted")
-	b.await("alarms?state=firing", "too long · own-group")
+	b.await("alarms?state=firing", "is held · own-group")
 	b.await("topics?show=system", "%DLQ%failing")
 }
 
 // newPresser starts a furnished server, with a user who has a role. Without a role, the server has no users.
 func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool) *presser {
 	root := startWithKafka(t)
-	p := &presser{browser: root, hook: root.acceptingHook(), actions: http.NewServeMux(), pressed: pressed}
+	p := &presser{browser: root, root: root, hook: root.acceptingHook(), actions: http.NewServeMux(), pressed: pressed}
 	for _, pattern := range console.Actions {
 		p.actions.Handle("/"+pattern, http.NotFoundHandler())
 	}
@@ -228,7 +256,7 @@ func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool)
 	return p
 }
 
-// TestNoButtonCanOnlyRefuse presses every button with valid input. A strict server has a controlled environment, and requires authentication.
+// TestNoButtonCanOnlyRefuse presses every button with valid input: once, twice and late. A strict server has a controlled environment, and requires authentication.
 func TestNoButtonCanOnlyRefuse(t *testing.T) {
 	servers := []struct {
 		role   string
@@ -256,6 +284,8 @@ func TestNoButtonCanOnlyRefuse(t *testing.T) {
 		pressed["dead-letters/{name}/stop"] = true                       // offered only while a resend runs
 		pressed["storage/give-up"] = true                                // offered only while segments wait for the archive
 		pressed["storage/claim"], pressed["storage/disown"] = true, true // offered only in a copy of a server
+		pressed["transactions/{shard}/{position}/resume"] = true         // see TestAbandonedTransactionsAreResumedOrDismissed
+		pressed["transactions/{shard}/{position}/dismiss"] = true
 		require.ElementsMatch(t, console.Actions, slices.Collect(maps.Keys(pressed)))
 	}
 }
@@ -263,9 +293,9 @@ func TestNoButtonCanOnlyRefuse(t *testing.T) {
 func TestButtonsOfOwnersStay(t *testing.T) {
 	p := newPresser(t, "developer", true, nil)
 	for page, want := range map[string]string{
-		"alarms/rules": "alarms/rules/reset?kind=lag-age&subject=own-group", "alarms/silences": "alarms/silences/new?kind=lag-age&subject=own-group",
+		"alarms/rules": "alarms/rules/reset?kind=group-held&subject=own-group", "alarms/silences": "alarms/silences/new?kind=lag-age&subject=own-group",
 		"topics": "applications/new?kind=topic", "topics/read-only": "applications/adopt?kind=topic&name=read-only",
-		p.get("alarms?subject=own-group&kind=lag-age").links("alarms/lag-age")[0]: "/take",
+		p.get("alarms?subject=own-group&kind=group-held").links("alarms/group-held")[0]: "/take",
 	} {
 		require.Contains(t, strings.Join(p.get(page).links(""), " "), want, page)
 	}

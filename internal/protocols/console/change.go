@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/confirm"
 )
 
 // Bounds of the page of a change, which keep it under 100 KiB.
@@ -80,7 +81,7 @@ func (v *view) change() (*ui.Page, error) {
 		v.Fact("Who", kit.Text(cmp.Or(e.User, e.Address)).WithNote(strings.TrimSpace(e.Address+" "+e.Protocol))), v.Fact("Shard", kit.Text(e.Shard)),
 		v.Fact("To undo", kit.Prose(v.undoHint(&e))),
 	}
-	p := &ui.Page{Title: v.Named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.Link("Changes", at("changes"))}
+	p := &ui.Page{Title: v.actionName(&e), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.Link("Changes", at("changes"))}
 	p.Add(kit.Panel(facts))
 	if e.Cut {
 		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("The state was large, and only its beginning is still kept.")})
@@ -96,9 +97,9 @@ func (v *view) changedFields(e *audit.Event) ui.Block {
 	if e.Before == "" && e.After == "" {
 		return nil
 	}
-	was, is := leaves(e.Before), leaves(e.After)
+	was, is := confirm.Leaves(e.Before), confirm.Leaves(e.After)
 	if e.Personal != "" {
-		maps.Copy(was, leaves(e.Personal))
+		maps.Copy(was, confirm.Leaves(e.Personal))
 	}
 	t := v.Table("Field", "Before", "After")
 	t.Empty = v.Empty("No value differs.", "")

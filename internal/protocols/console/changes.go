@@ -2,15 +2,17 @@ package console
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/confirm"
 )
 
 // Display names for the terms of the audit trail. Other terms are shown unchanged.
@@ -22,7 +24,7 @@ var (
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
 		"resend dead letters": "Send again", "dismiss dead letters": "Dismiss", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
 		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
-		"abort": "Abort", "switchover": "Switchover", "forget": "Forget", "read messages": "Read messages",
+		"abort": "Abort", "dismiss": "Dismiss", "switchover": "Switchover", "forget": "Forget", "read messages": "Read messages",
 		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
@@ -49,15 +51,35 @@ func (v *view) changes() (*ui.Page, error) {
 	t := v.Table("When", "Who", "Action", "Subject", "Before and after")
 	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
-		t.Add(v.When(e.Time), kit.Text(e.User).WithNote(e.Address), kit.Text(v.Named(changeActions, e.Action)).To(at("changes", e.ID)),
+		t.Add(v.When(e.Time), kit.Text(e.User).WithNote(e.Address), kit.Text(v.actionName(&e)).To(at("changes", e.ID)),
 			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).WithNote(v.Named(changeKinds, e.Kind)), kit.Mono(v.withShownNames(difference(e.Before, e.After))).WithNote(shardOf(&e)))
 	}
 	form := v.Filters(v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
 	return v.LivePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, 0))), nil
 }
 
+// actionName names what an event has done. A hold is stored as a change of its group.
+func (v *view) actionName(e *audit.Event) string {
+	if e.Kind == "group" && e.Action == "update" {
+		was, is := confirm.Leaves(e.Before), confirm.Leaves(e.After)
+		if paths := differingPaths(was, is); len(paths) == 1 && strings.HasSuffix(paths[0], breaker.AttributeOpen) {
+			if is[paths[0]] == "true" {
+				return v.T("Hold delivery")
+			}
+			return v.T("Resume delivery")
+		}
+	}
+	return v.Named(changeActions, e.Action)
+}
+
 // subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
-func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.ShownName(), "/") }
+func subjectOf(e *audit.Event) string {
+	if e.Kind == "silence" { // its name is a random ID
+		s := confirm.Leaves(cmp.Or(e.After, e.Before))
+		return cmp.Or(s["kind"], "*") + " · " + cmp.Or(shownScope(alarm.Kind(s["kind"]), s["subject"]), "*")
+	}
+	return strings.TrimSuffix(e.ShownName(), "/")
+}
 
 // shardOf names the shard of a change that concerns only one.
 func shardOf(e *audit.Event) string {
@@ -78,7 +100,7 @@ func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
 	}
 	var steps ui.Steps
 	for _, e := range list.Items {
-		step := ui.Step{Title: v.Named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.Relative(e.Time), URL: at("changes", e.ID)}
+		step := ui.Step{Title: v.actionName(&e), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.Relative(e.Time), URL: at("changes", e.ID)}
 		if kind == "" {
 			step.Title += " · " + v.Named(changeKinds, e.Kind) + " " + subjectOf(&e)
 		} else if e.Before != "" {
@@ -91,7 +113,7 @@ func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
 
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.
 func difference(before, after string) string {
-	was, is := leaves(before), leaves(after)
+	was, is := confirm.Leaves(before), confirm.Leaves(after)
 	var parts []string
 	for _, p := range differingPaths(was, is) {
 		change := cmp.Or(was[p], "–") + " → " + cmp.Or(is[p], "–")
@@ -109,20 +131,4 @@ func differingPaths(was, is map[string]string) []string {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
 	slices.Sort(paths)
 	return slices.DeleteFunc(slices.Compact(paths), func(p string) bool { return was[p] == is[p] })
-}
-
-// leaves are the values in the nested objects of a JSON document, by their paths.
-func leaves(document string) map[string]string {
-	var object map[string]json.RawMessage
-	if json.Unmarshal([]byte(document), &object) != nil {
-		_ = json.Unmarshal([]byte(document), &document) // a string loses its quotes; anything else stays
-		return map[string]string{"": document}
-	}
-	all := map[string]string{}
-	for name, raw := range object {
-		for below, value := range leaves(string(raw)) {
-			all[strings.TrimSuffix(name+"."+below, ".")] = value
-		}
-	}
-	return all
 }

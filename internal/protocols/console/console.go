@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/confirm"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
@@ -74,6 +75,8 @@ type Options struct {
 
 	SignOn      *signon.Provider
 	ExternalURL string // without a trailing slash
+
+	once *confirm.Once
 }
 
 // Console is the handler for /console/. It has to be mounted behind a check for cross-origin requests.
@@ -84,6 +87,7 @@ type Console struct {
 
 // New creates a console.
 func New(o Options) *Console {
+	o.once = new(confirm.Once)
 	c := &Console{opts: o}
 	c.mux = sync.OnceValue(c.opts.routes) // not at the server's start
 	return c
@@ -115,6 +119,9 @@ func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) 
 	p := v.Page("The console cannot reach the leader")
 	p.Lead = v.T("The leader of the control shard serves all pages. A shard has a leader while most of its nodes run and reach each other.")
 	p.Actions = []ui.Link{v.Link("Try again", v.Here())}
+	if r.Method == http.MethodGet {
+		p.Refresh = tailRefresh
+	}
 	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status")))
 }
 
@@ -138,23 +145,37 @@ type page func(*view) (*ui.Page, error)
 // serve returns the HTTP handler of a page. The handler admits only callers that may perform the action needs.
 func (o *Options) serve(needs admission.Action, build page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), pageTime)
+		ctx := r.Context()
+		if r.Method == http.MethodPost { // see confirm.Once
+			ctx = context.WithoutCancel(ctx)
+		}
+		ctx, cancel := context.WithTimeout(ctx, pageTime)
 		defer cancel()
 		v := &view{Options: o, Kit: kit.New(r, o.Now), w: w, r: r, ctx: ctx, caller: &broker.Caller{}, sample: o.Samples.Latest(), status: http.StatusOK}
-		var p *ui.Page
-		err := v.admit(needs)
-		if err == nil {
-			p, err = build(v)
-		} else if unauthenticated(err) && needs != admission.Public {
-			p, err = v.redirect(kit.With(at("sign-in"), "next", r.URL.RequestURI()))
+		switch err := v.admit(needs); {
+		case unauthenticated(err) && needs != admission.Public:
+			v.show(v.redirect(kit.With(at("sign-in"), "next", r.URL.RequestURI())))
+		case err != nil:
+			v.show(nil, err)
+		case r.PostForm.Has(ticketField) && needs != admission.Public:
+			o.once.Serve(r.Context(), w, func(w http.ResponseWriter) {
+				v.w = w
+				v.show(build(v))
+			}, httpapi.CallerKey(r, v.caller), r.URL.RequestURI(), r.PostForm.Encode())
+		default:
+			v.show(build(v))
 		}
-		if err != nil {
-			p = v.Page("This page cannot be shown").Add(v.fail(err))
-			p.Parent, p.Narrow = v.Link("Overview", root), true
-		}
-		if p != nil {
-			v.render(p)
-		}
+	}
+}
+
+// show renders the result of a [page].
+func (v *view) show(p *ui.Page, err error) {
+	if err != nil {
+		p = v.Page("This page cannot be shown").Add(v.fail(err))
+		p.Parent, p.Narrow = v.Link("Overview", root), true
+	}
+	if p != nil {
+		v.render(p)
 	}
 }
 

@@ -91,13 +91,13 @@ func (v *view) resendDeadLetters() (*action, error) {
 	if state := v.letterState(); state != string(letters.New) && state != string(letters.Dismissed) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
 	}
-	rate := int(v.IntOrZero("rate"))
+	defer func() { v.IntOrZero("rate") }() // after the dry run, so that a wrong rate keeps the form
 	a.preview = []ui.Block{v.caveatNotice(v.Manage.Caveats(v.ctx, v.caller, v.name()).Resend)}
 	return v.changeLetters(a, "To be sent", func(sel deadletters.DeadLetterSelection) (int64, error) {
 		dry, err := v.DeadLetters.StartResend(v.ctx, v.caller, v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, DryRun: true})
 		return dry.Sent, err
 	}, func(sel deadletters.DeadLetterSelection) error {
-		return v.startResend(v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, Rate: rate})
+		return v.startResend(v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, Rate: int(v.IntOrZero("rate"))})
 	})
 }
 

@@ -133,6 +133,9 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	if len(list.Items) > 0 || list.Next != "" {
 		if !slices.ContainsFunc(list.Items, func(d deadletters.DeadLetter) bool { return d.Hidden }) {
 			p.Actions = append(p.Actions, v.Link("Export CSV", filtered("export", "csv")), v.Link("Export JSON", filtered("export", "jsonl")))
+			csv, lines := v.Link("Export selected as CSV", at("dead-letters", group, "export")), v.Link("Export selected as JSON", at("dead-letters", group, "export"))
+			csv.Format, lines.Format = "csv", "jsonl"
+			t.Selection.Buttons = append(t.Selection.Buttons, csv, lines)
 		}
 		changes := v.may(admission.Redeliver) && len(list.Missing) == 0
 		if changes && v.letterState() == string(letters.New) {
@@ -181,8 +184,12 @@ func (v *view) resending(group string) bool {
 
 func (v *view) exportDeadLetters() (*ui.Page, error) {
 	format := cmp.Or(v.Param("format"), "csv")
+	selection := deadletters.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
+	if v.BadInput != nil {
+		return nil, v.BadInput
+	}
 	file := v.download("dead-letters-" + dotted("group", v.name()) + "." + format)
-	err := v.DeadLetters.ExportDeadLetters(v.r.Context(), v.caller, v.name(), v.deadLetterFilter(), format, file)
+	err := v.DeadLetters.ExportDeadLetters(v.r.Context(), v.caller, v.name(), selection, format, file)
 	if err == nil {
 		_, err = file.Write(nil) // an empty export is a file too
 	}

@@ -42,13 +42,21 @@ func (v *view) groups() (*ui.Page, error) {
 		if g.DeadLetters > 0 {
 			dead.Tone, dead.URL = ui.Bad, at("dead-letters", g.Name)
 		}
-		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), kit.Amount), v.oldestWaiting(g),
+		t.Add(v.markedGroup(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), kit.Amount), v.oldestWaiting(g),
 			v.trend(history.GroupOut, g.Name, g.OutRate, kit.Rate), members, dead, owner)
 	}
 	p := v.LivePage("Groups", "Who consumes, and how far behind they are.")
 	p.Actions = []ui.Link{v.createButton(approval.Group, "Create group")}
 	show := v.Choice("Show", "show", "", v.Option("All", ""), v.Option("Behind", "behind"), v.Option("Without members", "offline"), v.Option("Mine", "mine"))
 	return p.Add(v.missing(v.sample.Missing), kit.Panel(v.Filters(v.Field("Name", "q", ""), show, v.Hidden("sort")), t)), nil
+}
+
+// markedGroup links to a group, and says if it is held.
+func (v *view) markedGroup(name string) ui.Cell {
+	if v.Manage.IsHeld(name) {
+		return groupLink(name).WithNote(v.T("Delivery held"))
+	}
+	return groupLink(name)
 }
 
 // oldestWaiting returns a cell with the age of a group's oldest waiting message, highlighted if the message may be stuck.

@@ -169,6 +169,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	root.becomeAdministrator()
 	viewer, stranger := root.another(), root.another()
 	viewer.act("sign-in", "name", "support", "password", root.act("people/new", "name", "support", "role", "viewer").code())
+	root.abandonTransactions("forgotten")
 	root.furnish()
 	root.furnishRouting("support")
 	reached := root.crawl("", "search?q="+url.QueryEscape(markup), "dead-letters/failing/stop", "groups/stuck/resume", "storage/give-up", "storage/claim", "storage/disown",

@@ -104,7 +104,11 @@ func (v *view) describe(s journey.Step) ui.Step {
 	case journey.RetryPending:
 		return ui.Step{Title: v.T("Waits for its retry")}
 	case journey.Recalled:
-		return ui.Step{Tone: ui.Warn, Title: v.T("Its retry was recalled")}
+		return ui.Step{Tone: ui.Warn, Title: v.T("Recalled before its time")}
+	case journey.Held:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Delivery held"), Text: v.T("By an operator")}
+	case journey.Dismissed:
+		return ui.Step{Title: v.T("Dismissed")}
 	case journey.Waiting:
 		return ui.Step{Title: v.T("Not delivered yet")}
 	case journey.NoConsumer:

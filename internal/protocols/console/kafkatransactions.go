@@ -3,9 +3,11 @@ package console
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/kafkatxn"
@@ -30,6 +32,7 @@ func (v *view) kafkaTransactionTable() (_ ui.Block, missing []string, _ error) {
 		t.Add(kit.Mono(ui.Clip(previewBytes, txn.ID)).WithNote(txn.User), kit.Text(v.T(kafkaTransactionStates[txn.State])),
 			kit.Text(strings.Join(shownTopics(txn.Topics), ", ")).WithNote(v.T("%s sent", kit.Count(txn.Messages))), v.When(txn.Began), v.When(txn.Deadline), kit.Buttons(abort))
 	}
+	t.Summary = v.LeftOut(list.Total - len(list.Items))
 	return v.Card("Kafka transactions", v.Note("Consumers of these topics wait for each transaction in the queues that it has written to."), t), list.Missing, nil
 }
 
@@ -38,12 +41,21 @@ func (v *view) abortButton(id string) ui.Link {
 }
 
 func (v *view) abortKafkaTransaction() (*action, error) {
-	ref := kafkatxn.Ref{ID: v.Param("id")}
+	txn, err := v.Deferred.KafkaTransaction(v.ctx, v.caller, v.Param("id"))
+	ref := kafkatxn.Ref{ID: txn.ID, Began: txn.Began}
+	if began, invalid := time.Parse(time.RFC3339Nano, v.Param("began")); invalid == nil {
+		ref.Began = began
+	}
+	if refusal.Is(err, refusal.NoTransaction) || err == nil && !ref.Began.Equal(txn.Began) {
+		err = v.conflict("This transaction has ended.", "Go back and look at the current state.")
+	}
 	return &action{
 		title: v.T("Abort"), subject: ref.ID, back: at("transactions"), danger: true, undo: v.T("This cannot be undone."),
-		effect: v.T("The transaction's messages are never delivered, and its consumers go on. A Flink job whose checkpoint has the transaction does not send them again."),
-		do:     func() error { return v.Deferred.AbortKafkaTransaction(v.ctx, v.caller, ref) },
-	}, nil
+		effect:  v.T("The transaction's messages are never delivered, and its consumers go on. A Flink job whose checkpoint has the transaction does not send them again."),
+		preview: []ui.Block{kit.Panel(ui.Facts{v.Fact("Began at", v.When(txn.Began)), v.Fact("Topics", kit.Text(strings.Join(shownTopics(txn.Topics), ", ")))})},
+		fields:  []ui.Field{{Name: "began", Value: ref.Began.Format(time.RFC3339Nano), Type: "hidden"}},
+		do:      func() error { return v.Deferred.AbortKafkaTransaction(v.ctx, v.caller, ref) },
+	}, err
 }
 
 // heldByTransaction names the transaction that a group has waited for longest, if that is at least minAge ms.

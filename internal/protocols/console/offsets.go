@@ -1,14 +1,17 @@
 package console
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/confirm"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -60,7 +63,7 @@ func (v *view) skipMessage() (*action, error) {
 		undo: v.T("Reset the queue to offset %s, or send the message again. It is not deleted.", kit.Digits(offset)),
 	}
 	moves, err := v.tryReset(a, reset)
-	if err == nil && moves.Skipped != 1 {
+	if err == nil && (len(moves.Queues) != 1 || moves.Queues[0].Skipped != 1) {
 		err = &refusal.Error{Reason: refusal.Conflict, Text: v.T("The group no longer stands at this message.")}
 	}
 	return a, err
@@ -72,6 +75,8 @@ func (v *view) chosenReset(to string) manage.Reset {
 
 // tryReset runs a reset as a dry run. If the dry run succeeds, the action shows the result and can be confirmed.
 func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
+	asked := reset.To
+	reset = v.pinnedReset(reset)
 	dry := reset
 	dry.DryRun = true
 	moves, err := v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), dry)
@@ -87,12 +92,12 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 		}
 		t.Add(kit.Text(queueName(m.Shard, m.Queue)), from, kit.Number(m.To))
 	}
-	repeated := kit.Number(moves.Repeated).WithNote(v.T("Not counting the messages in flight, which may come again too."))
+	repeated := kit.Number(moves.Repeated).WithNote(v.T("With the messages in flight."))
 	if len(moves.Members) > 0 {
 		repeated = kit.Number(moves.Repeated).WithNote(v.T("Summed over the members below."))
 	}
-	target := kit.Text(reset.To)
-	if when, err := time.Parse(time.RFC3339Nano, reset.To); err == nil {
+	target := kit.Text(asked)
+	if when, err := time.Parse(time.RFC3339Nano, asked); err == nil {
 		target = kit.Text(kit.Stamp(when)).WithNote(v.Relative(when))
 	}
 	if moves.Future {
@@ -103,7 +108,19 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 	}
 	a.preview = append(a.preview, v.Card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
 	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }
+	pinned, _ := json.Marshal(reset.Pinned(&moves)) // texts and numbers do not fail
+	a.fields = append(a.fields, ui.Field{Name: "pinned", Value: string(pinned), Type: "hidden"})
+	a.shows = confirm.State{"topic.id": v.Manage.StateOf(admission.Topic, reset.Topic)["id"]}
 	return moves, nil
+}
+
+// pinnedReset replaces the target of a reset by the one that its dry run has shown, if the form has that.
+func (v *view) pinnedReset(reset manage.Reset) manage.Reset {
+	var pinned manage.Reset
+	if json.Unmarshal([]byte(v.Param("pinned")), &pinned) == nil {
+		reset.To, reset.Offsets, reset.Queue = pinned.To, pinned.Offsets, pinned.Queue
+	}
+	return reset
 }
 
 // futureNotice warns that a reset's time is in the future, which often means that the user meant another time zone.

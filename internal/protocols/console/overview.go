@@ -28,6 +28,9 @@ func (v *view) overview() (*ui.Page, error) {
 	}
 	for i, address := range []string{"topics?sort=in", "groups?sort=out", "groups?sort=lag", "dead-letters", "clients", "nodes"} {
 		tiles[i].URL = root + address
+		if v.sample.At.IsZero() { // a new leader has not measured yet, and 0 would be wrong
+			tiles[i].Value = "…"
+		}
 	}
 	p := &ui.Page{Title: v.T("Overview"), Refresh: kit.Refresh}
 	return p.Add(v.health(firing), v.restoredNotice(), v.importNotice(), tiles,
@@ -89,7 +92,7 @@ func (v *view) furthestBehind() *ui.Table {
 	t.Empty = v.Empty("No group is behind.", "")
 	lagAge := func(g *sample.Group) float64 { return g.LagAge.Seconds() + float64(min(g.Lag, 1)) }
 	for _, g := range top(v.sample.Groups, lagAge, func(g *sample.Group) bool { return v.Manage.HasGroup(g.Name) }) {
-		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), kit.Amount), v.oldestWaiting(g))
+		t.Add(v.markedGroup(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), kit.Amount), v.oldestWaiting(g))
 	}
 	return t
 }

@@ -116,7 +116,7 @@ func TestNumbersThatMoveHaveCharts(t *testing.T) {
 		}
 		v.History.Add(v.sample)
 	}
-	cells := slices.Concat(v.replicas(&health.Status{}).Rows[0][3:], v.subscribers(&manage.Topic{Name: "orders", Groups: []string{"billing"}}).Rows[0][2:])
+	cells := slices.Concat(v.replicas(&health.Status{}).Rows[0][3:], v.subscribers(&manage.Topic{Name: "orders", Groups: []string{"billing"}}, groupLink).Rows[0][2:])
 	for i, peak := range []string{"1 B", "1 B", "1 ms", "1 B", "50%", "3", "1 s"} {
 		require.NotNil(t, cells[i].Chart, i)
 		require.Equal(t, "last 1 s peak "+peak, cells[i].Chart.Label)

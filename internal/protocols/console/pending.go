@@ -62,8 +62,9 @@ func (v *view) purgeTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	return v.confirmByName(&action{
 		title: v.T("Purge topic"), subject: v.shownName(), back: at("topics", t.Name), preview: []ui.Block{v.missing(t.Missing), v.planOf(t.Name)},
-		effect: v.T("Deletes the stored messages (%s). The topic, its offsets, delayed messages, open transactions and dead letters stay.", kit.Count(t.Messages)),
-		undo:   v.T("This cannot be undone."),
-		do:     func() error { return errorOf(v.Manage.PurgeTopic(v.ctx, v.caller, t.Name)) },
+		effect: v.T("Deletes the stored messages (%s). The topic, its offsets, unacknowledged, delayed and half messages, and dead letters stay. An open Kafka transaction refuses the purge.",
+			kit.Count(t.Messages)),
+		undo: v.T("This cannot be undone."),
+		do:   func() error { return errorOf(v.Manage.PurgeTopic(v.ctx, v.caller, t.Name)) },
 	}), err
 }

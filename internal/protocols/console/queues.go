@@ -91,6 +91,9 @@ func (v *view) declaredQueue() (*ui.Page, error) {
 	storage := ui.Facts{
 		v.Fact("Topic", topic), v.Fact("Group", groupLink(d.Topic)), v.Fact("Shards", kit.Text(strings.Join(d.Shards, ", "))), v.Fact("Declared by", kit.Text(d.Creator)),
 	}
+	if v.Manage.IsHeld(d.Topic) {
+		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("Delivery held"), Text: v.T("By an operator"), Actions: []ui.Link{v.Link("Open group", group)}})
+	}
 	return p.Add(v.missing(d.Missing), v.groupAlarms(d.Topic),
 		ui.Tiles{
 			{Label: v.T("Ready messages"), Value: messageCount(&d.Summary, d.Ready).Text},
@@ -136,7 +139,7 @@ func (v *view) purgeQueue() (*action, error) {
 	return v.confirmByName(&action{
 		title: v.T("Purge queue"), subject: d.Name, back: declaredQueueAt(d.Topic), preview: []ui.Block{v.missing(d.Missing)},
 		effect: v.T("Drops the ready messages (%s). Unacknowledged messages stay with their consumers.", kit.Count(d.Ready)),
-		undo:   v.T("Until retention deletes them, a reset of the group's offsets brings them back, with the later messages."),
+		undo:   v.T("Until retention deletes them, a reset of the group brings them back. Reset it to the oldest unacknowledged message, or those are skipped."),
 		do:     func() error { return errorOf(v.Queues.Purge(v.ctx, v.caller, d.Host, d.Name)) },
 	}), err
 }

@@ -43,6 +43,9 @@ func (v *view) resizeTopic() (*action, error) {
 	if queues := v.Optional("queues"); queues != nil {
 		r.Queues = *queues
 	}
+	if v.Param("shards") != "" && r.Shards == 0 || v.Param("queues") != "" && r.Queues == 0 {
+		v.Reject("A topic needs at least one shard and one queue.")
+	}
 	r.KeepOrder, r.Drain = v.isOn("keep-order"), v.isOn("drain")
 	return &action{
 		title: v.T("Resize topic"), subject: v.shownName(), back: at("topics", t.Name),
@@ -51,7 +54,7 @@ func (v *view) resizeTopic() (*action, error) {
 		fields: []ui.Field{
 			v.NumberField("Shards", "shards", written),
 			v.NumberField("Queues", "queues", int64(queues)).WithHint(v.T("On each shard. Members of a group divide the queues among themselves.")),
-			v.Toggle("Keep the order of each key", "keep-order", false).WithHint(v.T("This takes up to 80 seconds. Ordered and FIFO topics always keep it.")),
+			v.Toggle("Keep the order of each key", "keep-order", false).WithHint(v.T("This takes up to 80 seconds. It is kept anyway if a consumer may need it.")),
 			v.Toggle("Remove the old queues", "drain", false).WithHint(v.T("The queues that are only read are removed when nothing is pending there.")),
 		},
 		do: func() error { return errorOf(v.Manage.ResizeTopic(v.ctx, v.caller, t.Name, r)) },

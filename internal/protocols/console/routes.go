@@ -92,6 +92,8 @@ var actions = map[string]func(*view) (*action, error){
 	"delayed/{shard}/{position}/recall":        (*view).recall,
 	"transactions/{shard}/{position}/commit":   (*view).commit,
 	"transactions/{shard}/{position}/rollback": (*view).rollBack,
+	"transactions/{shard}/{position}/resume":   (*view).resumeTransaction,
+	"transactions/{shard}/{position}/dismiss":  (*view).dismissTransaction,
 	"kafka-transactions/abort":                 (*view).abortKafkaTransaction,
 	"branches/{shard}/{xid}/commit":            (*view).commitBranch,
 	"branches/{shard}/{xid}/rollback":          (*view).rollBackBranch,

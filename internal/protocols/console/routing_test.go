@@ -158,7 +158,7 @@ func TestEditOffersTheFilterOfTheSource(t *testing.T) {
 		for _, control := range formControls.FindAllString(mainForms.FindString(b.get("routing/bindings/"+name+"/edit").html), -1) {
 			fields = append(fields, controlName.FindStringSubmatch(control)[1])
 		}
-		require.Equal(t, want, fields, name)
+		require.Equal(t, append(want, "ticket", "shown"), fields, name)
 	}
 }
 

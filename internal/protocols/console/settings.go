@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // Setting is a server setting, under the name that the manual uses.
@@ -83,13 +85,49 @@ func (v *view) editSetting() (*action, error) {
 	if s.Choices != nil {
 		field.Options = append(v.NamedOptions(nil, s.Choices...), v.Option("As configured", ""))
 	}
-	value := cmp.Or(v.Param("value"), "unset")
-	return &action{
+	changes := map[string]string{s.Name: cmp.Or(v.Param("value"), "unset")}
+	a := &action{
 		title: v.T("Change setting"), subject: s.Name, back: kit.With(at("settings"), "q", s.Name),
 		effect: v.T("Changes the setting on all nodes at once. The change outlasts restarts."), undo: v.T("Leave the value empty to return to the configured one."),
 		preview: []ui.Block{kit.Panel(ui.Facts{v.Fact("Meaning", kit.Prose(v.settingHelp(&s))), v.Fact("Default", kit.Mono(s.Default)),
 			v.Fact("Range", kit.Mono(strings.Replace(s.Range, " to ", " … ", 1)))})},
 		fields: []ui.Field{field},
-		do:     func() error { return v.Manage.ChangeSettings(v.ctx, v.caller, map[string]string{s.Name: value}) },
-	}, nil
+		do:     func() error { return v.Manage.ChangeSettings(v.ctx, v.caller, changes, false) },
+	}
+	switch {
+	case s.Name == "require-authentication" && changes[s.Name] == "true":
+		a.do = func() error {
+			return v.Manage.SetAuthentication(v.ctx, v.caller, manage.AuthenticationChange{Mode: "true"})
+		}
+	case slices.Contains(retentionSettings, s.Name):
+		a.danger, a.undo = true, v.T("Enter the old value again. What was deleted meanwhile does not come back.")
+		a.fields = append(a.fields, v.Toggle("Delete what the new value does not keep", "discard", false).WithHint(v.T("Otherwise those messages are counted first.")))
+		a.do = func() error { return v.changeRetention(changes) }
+	}
+	return a, nil
+}
+
+// retentionSettings decide what the server deletes.
+var retentionSettings = []string{"retention-time", "retention-bytes", "retention-unconsumed", "group-absence-time"}
+
+// changeRetention refuses a change that deletes messages, with their count, until the reader has agreed.
+func (v *view) changeRetention(changes map[string]string) error {
+	if v.isOn("discard") {
+		return v.Manage.ChangeSettings(v.ctx, v.caller, changes, true)
+	}
+	losses, err := v.Manage.PlanSettings(v.ctx, v.caller, changes)
+	if err != nil {
+		return err
+	}
+	if len(losses) == 0 {
+		return v.Manage.ChangeSettings(v.ctx, v.caller, changes, false)
+	}
+	var all, awaited int64
+	for _, l := range losses {
+		all, awaited = all+max(l.Deleted, l.Awaited), awaited+l.Awaited
+	}
+	return &refusal.Error{
+		Reason: refusal.Conflict, Next: v.T("To go on, choose Yes below."),
+		Text: v.T("This deletes about %s messages in %s topics. Somebody waits for %s of them.", kit.Count(all), kit.Count(len(losses)), kit.Count(awaited)),
+	}
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -33,6 +34,10 @@ func (v *view) scope(kind alarm.Kind, subject string) ui.Cell {
 	return kit.Text(cmp.Or(shownScope(kind, subject), v.T("All")))
 }
 
+func (v *view) silenceName(s *alarm.Silence) string {
+	return cmp.Or(v.Named(alarmKinds, string(s.Kind)), v.T("All")) + " · " + v.scope(s.Kind, s.Subject).Text
+}
+
 func (v *view) subjectField() ui.Field {
 	return v.Field("Subject", "subject", "").WithHint(v.T("A name, or a prefix that ends with *. Leave it empty for all."))
 }
@@ -41,17 +46,29 @@ func (v *view) silence() (*action, error) {
 	s := alarm.Silence{
 		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.IntOrZero("hours"), 0),
 	}
-	return &action{
+	a := &action{
 		title: v.T("Silence"), back: at("alarms", "silences"),
 		effect: v.T("Holds back the notifications of these alarms. They stay visible here."), undo: v.T("End the silence early."),
 		fields: []ui.Field{v.alarmKindField(), v.subjectField(), v.NumberField("Hours", "hours", 2), v.Field("Reason", "reason", "")},
-		do:     func() error { return errorOf(v.Alarms.Silence(v.ctx, v.caller, s)) },
-	}, nil
+	}
+	a.do = func() error {
+		made, err := v.Alarms.Silence(v.ctx, v.caller, s)
+		if _, _, firing, _ := v.Alarms.List(v.caller, alarm.Filter{Kind: string(made.Kind), Subject: made.Subject, State: string(alarm.Firing)}); firing == 0 {
+			a.remark = v.T("No alarm that fires now matches it.")
+		}
+		return err
+	}
+	return a, nil
 }
 
 func (v *view) endSilence() (*action, error) {
+	list, err := v.Alarms.Silences(v.caller)
+	i := slices.IndexFunc(list, func(s alarm.Silence) bool { return s.ID == v.Param("id") })
+	if i < 0 {
+		return nil, cmp.Or(err, errorOf(v.notFound()))
+	}
 	return &action{
-		title: v.T("End silence"), subject: v.Param("id"), back: at("alarms", "silences"),
+		title: v.T("End silence"), subject: v.silenceName(&list[i]), back: at("alarms", "silences"),
 		effect: v.T("Alarms that still fire are announced now."), undo: v.T("Silence them again."),
 		do: func() error { return v.Alarms.Unsilence(v.ctx, v.caller, v.Param("id")) },
 	}, nil

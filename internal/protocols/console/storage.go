@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/units"
@@ -17,7 +18,7 @@ import (
 
 func (v *view) storage() (*ui.Page, error) {
 	status, err := v.Archival.ArchiveStatus(v.ctx, v.caller)
-	topics, errTopics := v.Archival.TopicSpaces(v.ctx, v.caller, v.paging())
+	topics, errTopics := v.Archival.TopicSpaces(v.ctx, v.caller, manage.Paging{Limit: manage.MaxLimit})
 	held, errHeld := v.Manage.Holders(v.ctx, v.caller, manage.HolderQuery{Paging: manage.Paging{Limit: manage.MaxLimit}})
 	if err = cmp.Or(err, errTopics, errHeld); err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func (v *view) storage() (*ui.Page, error) {
 	}
 	totals := ui.Facts{v.Fact("Archive", address), v.Fact("On each replica", bytesOf(status.DiskBytes)), v.Fact("In the archive", bytesOf(status.ArchiveBytes))}
 	return p.Add(v.missing(status.Missing), v.Card("Total", totals), v.Card("Shards", v.shardSpace(status.Shards)), v.Card("Holders", v.holders(held.Items)),
-		v.Card("Topics", v.Continued(v.topicSpace(topics.Items), topics.Next, topics.Total)), v.Card("Owners", v.ownerSpace(status.Owners))), nil
+		v.Card("Topics", v.topicSpace(topics.Items, topics.Total)), v.Card("Owners", v.ownerSpace(status.Owners))), nil
 }
 
 func bytesOf(n int64) ui.Cell { return kit.Figure(kit.Size(float64(n))) }
@@ -64,12 +65,25 @@ func (v *view) shardSpace(list []archival.ShardArchive) *ui.Table {
 	return t
 }
 
-// topicSpace lists the topics of users before those of the server.
-func (v *view) topicSpace(list []archival.TopicSpace) *ui.Table {
-	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "Of that, beyond the log", "In the archive", "Oldest archived message")
+// topicSpace lists the largest of all topics. Unless the reader sorts them, those of users come first.
+func (v *view) topicSpace(list []archival.TopicSpace, all int) *ui.Table {
+	t := v.Table("Topic", "Without compression", "Share of each replica", "Of that, beyond the log", "In the archive", "Owner", "Messages are kept for", "Oldest archived message")
 	t.Empty = v.Empty("No topic has messages.", "metaq archive topics")
 	system := v.Manage.SystemTopics()
-	for _, s := range kit.HighestFirst(list, func(s archival.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] }) {
+	slices.SortFunc(list, func(a, b archival.TopicSpace) int { return cmp.Compare(a.Topic, b.Topic) })
+	list = kit.Sorted(v.Kit, t, list, []kit.Order[archival.TopicSpace]{
+		{Name: "name", Value: nil},
+		{Name: "bytes", Value: func(s archival.TopicSpace) float64 { return float64(s.Bytes) }},
+		{Name: "disk", Value: func(s archival.TopicSpace) float64 { return float64(s.DiskBytes) }},
+		{Name: "retained", Value: func(s archival.TopicSpace) float64 { return float64(s.RetainedBytes) }},
+		{Name: "archive", Value: func(s archival.TopicSpace) float64 { return float64(s.ArchiveBytes) }},
+	})
+	if v.Param("sort") == "" {
+		t.Columns[0].Sorted, t.Columns[0].URL = "", v.Here("sort", "name")
+		list = kit.HighestFirst(list, func(s archival.TopicSpace) float64 { return float64(s.DiskBytes + s.ArchiveBytes) })
+		list = kit.HighestFirst(list, func(s archival.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] })
+	}
+	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
 		name, oldest := topicName(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text("")
 		if system(s.Topic) {
 			name.Note = v.T("System topic")
@@ -78,8 +92,9 @@ func (v *view) topicSpace(list []archival.TopicSpace) *ui.Table {
 			oldest = v.When(s.Oldest)
 		}
 		kept := v.keptFor(s.Compacted, s.KeepsUnconsumed, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention}))
-		t.Add(name, kit.Text(s.Owner), kept, bytesOf(s.DiskBytes), optional(s.RetainedBytes, kit.Size), optional(s.ArchiveBytes, kit.Size), oldest)
+		t.Add(name, bytesOf(s.Bytes), bytesOf(s.DiskBytes), optional(s.RetainedBytes, kit.Size), optional(s.ArchiveBytes, kit.Size), kit.Text(s.Owner), kept, oldest)
 	}
+	t.Summary = strings.TrimSpace(t.Summary + " " + v.LeftOut(all-len(list)) + " " + v.T("Topics are compressed together, so a share assumes that all compress alike."))
 	return t
 }
 

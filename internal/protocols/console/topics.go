@@ -121,7 +121,7 @@ func (v *view) topic() (*ui.Page, error) {
 			v.tile("Stored", history.TopicStored, t.Name, float64(t.Messages), kit.Amount),
 			bytes,
 		},
-		ui.Columns{v.Card("Who subscribes", v.subscribers(&t)), v.Card("Who sends", v.senders(&t))},
+		ui.Columns{v.Card("Who subscribes", v.subscribers(&t, v.markedGroup)), v.Card("Who sends", v.senders(&t))},
 		v.Card("Queues", v.topicQueues(&t)).With(v.buttonIf(v.mayEditTopic(t.Name) && t.Resizable(), "", "Resize", at("topics", t.Name, "resize")),
 			v.buttonIf(v.may(admission.Delete) && !v.Manage.ReservedTopics()(t.Name), ui.Bad, "Purge", at("topics", t.Name, "purge"))))
 	if len(t.Shards) > 1 {
@@ -179,7 +179,7 @@ func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
 	}
 }
 
-func (v *view) subscribers(topic *manage.Topic) *ui.Table {
+func (v *view) subscribers(topic *manage.Topic, link func(group string) ui.Cell) *ui.Table {
 	t := v.Table("Group", "Members", "Lag", "Oldest waiting")
 	t.Empty = v.Empty("No group consumes this topic. A group appears when its first consumer connects, or when it is given offsets.",
 		"metaq group create trial && "+subscribeCommand("trial", topic.Name))
@@ -187,7 +187,7 @@ func (v *view) subscribers(topic *manage.Topic) *ui.Table {
 		g := cmp.Or(v.sample.Group(name), &sample.Group{})
 		if i := slices.IndexFunc(g.Topics, func(s sample.Subscription) bool { return s.Topic == topic.Name }); i >= 0 {
 			s, subject := &g.Topics[i], history.Subscription(name, topic.Name)
-			t.Add(groupLink(name), kit.Number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), kit.Amount),
+			t.Add(link(name), kit.Number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), kit.Amount),
 				v.trend(history.SubscriptionLagAge, subject, s.LagAge.Seconds(), v.Duration))
 		} else {
 			t.Add(groupLink(name).WithNote(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""))
@@ -272,17 +272,26 @@ func (v *view) createTopic() (*action, error) {
 	}, nil
 }
 
+// changed drops a value that the form has shown, because the shards of a topic may have others.
+func changed[T comparable](entered *T, shown T) *T {
+	if entered == nil || *entered == shown {
+		return nil
+	}
+	return entered
+}
+
 func (v *view) editTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	shard := v.Param("shard")
 	t.Config = t.ConfigOn(shard)
 	change := manage.TopicChange{
-		WriteQueues: v.Optional("write-queues"), ReadQueues: v.Optional("read-queues"), Writable: v.Flag("writable"), Readable: v.Flag("readable"),
+		WriteQueues: changed(v.Optional("write-queues"), t.Config.WriteQueues), ReadQueues: changed(v.Optional("read-queues"), t.Config.ReadQueues),
+		Writable: changed(v.Flag("writable"), t.Config.Writable), Readable: changed(v.Flag("readable"), t.Config.Readable),
 		Attributes: v.enteredAttributes(t.Config.Attributes), Shard: shard, Discard: v.isOn("discard"),
 	}
 	return &action{
 		title: v.T("Change topic"), subject: v.shownName(), back: at("topics", t.Name),
-		effect: v.T("Changes the topic at once. With another number of queues, order keys move to other queues. A shorter retention deletes messages for good."),
+		effect: v.T("Changes the topic. Other write queues may take up to 80 seconds, so that each key keeps its order. A shorter retention deletes messages for good."),
 		undo:   v.T("Enter the old values again. The history shows them."),
 		fields: append([]ui.Field{
 			v.NumberField("Write queues", "write-queues", int64(t.Config.WriteQueues)), v.NumberField("Read queues", "read-queues", int64(t.Config.ReadQueues)),

@@ -33,7 +33,7 @@ func (v *view) transactions() (*ui.Page, error) {
 	}
 	missing = slices.Compact(slices.Sorted(slices.Values(append(missing, list.Missing...))))
 	return v.LivePage("Transactions", "Half messages, XA branches and Kafka transactions that wait for a decision.").Add(v.missing(missing, t),
-		ui.Tiles{v.tile("Half messages", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, ofKafka, prepared,
+		ui.Tiles{v.tile("Half messages", history.Transactions, "", float64(v.sample.Totals.Transactions), kit.Amount)}, v.abandonedTable(), ofKafka, prepared,
 		kit.Panel(v.Filters(v.Field("Producer group", "group", "")), v.Continued(t, list.Next, 0))), nil
 }
 

@@ -71,6 +71,7 @@ func TestLagHasWhatIsInFlightAndItsAge(t *testing.T) {
 	sent := r.fill(6)
 	got := r.receive("queue=0&max=3&invisible=9h")
 	r.ack(got[0], got[2])
+	require.EqualValues(t, "not-yet", items[browse.Consumption](r, "GET /messages/"+at(sent[1].Ref)+"/groups")[0].State, "a worker has just asked")
 	r.pass(time.Hour)
 	g := ask[manage.Group](r, "GET /groups/G", "")
 	require.Equal(t, []int64{4, 1, 1, 1, 3}, []int64{g.Lag, g.Queues[0].Lag, g.Queues[0].InFlight, g.Queues[0].Oldest, g.Queues[1].Lag})
@@ -94,7 +95,9 @@ func TestOffsetsAreResetClonedAndDeleted(t *testing.T) {
 		skipped, repeated, lag int64
 	}{{`"latest"`, 6, 0, 0}, {`"1d"`, 0, 2, 2}, {`"earliest"`, 0, 4, 6}, {`"1","queue":0`, 1, 0, 5}} {
 		dry := ask[manage.Moves](r, "POST /groups/G/reset", `{"topic":"T","dry_run":true,"to":`+step.to+"}")
-		require.Equal(t, dry, ask[manage.Moves](r, "POST /groups/G/reset", `{"topic":"T","to":`+step.to+"}"))
+		done := ask[manage.Moves](r, "POST /groups/G/reset", `{"topic":"T","to":`+step.to+"}")
+		done.Time = dry.Time // each request works out its age
+		require.Equal(t, dry, done)
 		require.Equal(t, []int64{step.skipped, step.repeated, step.lag}, []int64{dry.Skipped, dry.Repeated, ask[manage.Group](r, "GET /groups/G", "").Lag}, step.to)
 	}
 	r.do("POST /groups", `{"name":"H"}`)

@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/confirm"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
@@ -88,11 +89,12 @@ type Config struct {
 
 // API is the handler of [Prefix] and [ConsolePrefix].
 type API struct {
-	opts    Options
-	conf    atomic.Pointer[Config]
-	mux     func() *http.ServeMux
-	origins http.CrossOriginProtection
-	streams atomic.Int64 // the number of open streams
+	opts                Options
+	conf                atomic.Pointer[Config]
+	mux                 func() *http.ServeMux
+	origins             http.CrossOriginProtection
+	once, messagingOnce confirm.Once
+	streams             atomic.Int64 // the number of open streams
 }
 
 // New creates the API, and registers it with the router for requests that other nodes forward.

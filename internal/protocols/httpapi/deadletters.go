@@ -43,7 +43,7 @@ func (a *API) deadLetterRoutes(r routes) {
 	streamRoute(r, "GET /dead-letters/{group}/export", "export-dead-letters", "Download dead letters", func(ctx context.Context, s *stream, in *export) error {
 		s.Header().Set("Content-Type", exportTypes[in.Format]+"; charset=utf-8")
 		s.Header().Set("Content-Disposition", "attachment; filename=dead-letters."+in.Format)
-		return m.ExportDeadLetters(ctx, s.caller, in.Group, in.DeadLetterFilter, in.Format, s)
+		return m.ExportDeadLetters(ctx, s.caller, in.Group, deadletters.DeadLetterSelection{DeadLetterFilter: in.DeadLetterFilter}, in.Format, s)
 	}, exportTypes["jsonl"], exportTypes["csv"])
 }
 

@@ -95,7 +95,7 @@ func TestEachRouteNeedsItsRole(t *testing.T) {
 			"GET /topics", "GET /topics/T", "GET /topics/T/messages", "GET /topics/T/events?for=1ms", "GET /groups", "GET /groups/G", "GET /groups/G/events?for=1ms",
 			"GET /groups/G/offsets/T", "GET /clients", "GET /messages/x", "GET /messages/a/1", "GET /messages/a/1/body", "GET /messages/a/1/groups", "GET /traces/x",
 			"GET /dead-letters", "GET /dead-letters/G", "GET /dead-letters/G/reasons", "GET /dead-letters/G/export", "GET /resends", "GET /resends/x",
-			"GET /resends/x/events", "GET /timers", "GET /timers/a/1", "GET /transactions", "GET /transactions/a/1", "GET /settings", "GET /shards",
+			"GET /resends/x/events", "GET /timers", "GET /timers/a/1", "GET /transactions", "GET /transactions/a/1", "GET /abandoned-transactions", "GET /settings", "GET /shards",
 			"GET /shards/events?for=1ms", "GET /cluster", `POST /groups/G/reset|{"topic":"T","to":"0","dry_run":true}`, `POST /dead-letters/G/resend|{"dry_run":true}`,
 		},
 		broker.Developer: {
@@ -107,7 +107,8 @@ func TestEachRouteNeedsItsRole(t *testing.T) {
 			"POST /topics/T/purge",
 			"PATCH /topics/T|{}", "DELETE /topics/T", "PATCH /groups/G|{}", "DELETE /groups/G", "DELETE /groups/G/offsets/T", `POST /groups/G/reset|{"topic":"T"}`,
 			`POST /groups/G/members/x/consume|{"shard":"a","position":1}`, "POST /dead-letters/G/resend|{}", "POST /dead-letters/G/a/1/resend", "DELETE /resends/x",
-			"DELETE /timers/a/1", "POST /transactions/a/1/commit", "POST /transactions/a/1/rollback", "POST /transactions/a/1/resume", "POST /cluster/move-leader|{}",
+			"DELETE /timers/a/1", "POST /transactions/a/1/commit", "POST /transactions/a/1/rollback", "POST /transactions/a/1/resume", "POST /transactions/a/1/dismiss",
+			"POST /cluster/move-leader|{}",
 			`POST /cluster/switchover|{"region":"x"}`,
 			`POST /cluster/remove|{"node":"x"}`, `POST /cluster/add|{"node":"x"}`, `POST /cluster/promote|{"node":"x"}`, `POST /cluster/replace|{"node":"x"}`,
 			"POST /cluster/rebalance|{}",

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -85,7 +84,7 @@ func TestBodiesOfAllKindsAreShownSafely(t *testing.T) {
 	require.Equal(t, []string{bytesType, "nosniff"}, []string{h.Get("Content-Type"), h.Get("X-Content-Type-Options")})
 }
 
-func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
+func TestABatchKeepsTheOrderOfEachKey(t *testing.T) {
 	r := start(t)
 	page := ask[manage.Page[messaging.Outcome]](r, "POST /topics/T/batch",
 		`{"messages":[{"body":"0","order_key":"a"},{"body":"1","order_key":"b"},{"body_base64":"Mg==","order_key":"a"},{"body":"3","delay_ms":3600000}]}`)
@@ -96,12 +95,6 @@ func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
 	require.Equal(t, 'a'%8, ask[messaging.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
 	require.Equal(t, []string{"0", "2", "4"}, bodies(r.receive("queue=1&max=9")))
 	require.Equal(t, []string{"1"}, bodies(r.receive("max=9")))
-
-	response := r.open("POST /topics/T/batch", `{"messages":[{"queue":0,"body":""},{"queue":99,"body":""},{"queue":1,"body":""}]}`)
-	require.Equal(t, http.StatusMultiStatus, response.StatusCode)
-	require.NoError(t, json.NewDecoder(response.Body).Decode(&page))
-	require.Equal(t, []string{"invalid-queue", "not-attempted"}, []string{page.Items[1].Problem.Code, page.Items[2].Problem.Code})
-	require.Len(t, r.receive("max=9"), 1)
 }
 
 // listener reads server-sent events.

@@ -28,7 +28,7 @@ func (a *API) build() *http.ServeMux {
 	mux := http.NewServeMux()
 	api := huma.NewAPI(huma.Config{
 		OpenAPI: &huma.OpenAPI{
-			Info: &huma.Info{Title: "MetaQ", Version: cmp.Or(a.opts.Version, "unknown")}, Servers: []*huma.Server{{URL: Prefix}},
+			Info: &huma.Info{Title: "MetaQ", Description: headersText, Version: cmp.Or(a.opts.Version, "unknown")}, Servers: []*huma.Server{{URL: Prefix}},
 			Components: &huma.Components{Schemas: schemas, SecuritySchemes: map[string]*huma.SecurityScheme{
 				"token": {Type: "http", Scheme: "bearer"}, "key": {Type: "http", Scheme: "basic"},
 			}},

@@ -30,6 +30,11 @@ func (a *API) pendingRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 			return none{}, m.ResumeTransaction(ctx, c, *at)
 		})
+	route(r, "GET /abandoned-transactions", "list-abandoned-transactions", "List the transactions that the server has given up", direct(m.AbandonedTransactions))
+	routeNoContent(r, "POST /transactions/{shard}/{position}/dismiss", "dismiss-transaction", "Take an abandoned transaction out of the list and the alarm",
+		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+			return none{}, m.DismissTransaction(ctx, c, *at)
+		})
 	route(r, "GET /kafka-transactions", "list-kafka-transactions", "List the open transactions of Kafka's producers", direct(m.KafkaTransactions))
 	routeNoContent(r, "POST /kafka-transactions/abort", "abort-kafka-transaction", "Abort the open transaction of a Kafka producer",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body kafkatxn.Ref }) (none, error) {

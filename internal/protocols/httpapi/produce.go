@@ -1,9 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,11 +27,7 @@ func (a *API) produceRoutes(r routes) {
 	route(r, "POST /topics/{topic}/messages", "send", "Send the request's body as a message", a.send, func(op *huma.Operation) {
 		op.Metadata = map[string]any{messageSizeFactor: 1}
 	}, withBinaryBody)
-	op := operation("POST /topics/{topic}/batch", "send-batch", "Send several messages")
-	op.Metadata = map[string]any{messageSizeFactor: 2} // base64 and JSON add overhead
-	huma.Register(r.API, op, a.sendBatch)
-	responses := r.OpenAPI().Paths[op.Path].Post.Responses
-	responses["207"] = &huma.Response{Description: "Only some are stored", Content: responses["200"].Content}
+	route(r, "POST /topics/{topic}/batch", "send-batch", "Send several messages", a.sendBatch, withEncodedMessages)
 	route(r, "POST /topics/{topic}/recall", "recall", "Recall a delayed message", func(ctx context.Context, c *broker.Caller, in *recall) (recalled, error) {
 		id, err := a.opts.Messaging.Recall(ctx, c, in.Topic, in.Body.Handle)
 		return recalled{id}, err
@@ -73,16 +68,10 @@ type batch struct {
 	}
 }
 
-type batchResult struct {
-	Status int
-	Body   manage.Page[messaging.Outcome]
-}
+// withEncodedMessages allows for the overhead of base64 and JSON in a request.
+func withEncodedMessages(op *huma.Operation) { op.Metadata = map[string]any{messageSizeFactor: 2} }
 
-func (a *API) sendBatch(ctx context.Context, in *batch) (*batchResult, error) {
-	page, err := listed(a.opts.Messaging.SendAll(ctx, exchangeOf(ctx).caller, in.Topic, in.Body.Messages))
-	result := &batchResult{http.StatusOK, page}
-	if slices.ContainsFunc(page.Items, func(o messaging.Outcome) bool { return o.Problem != nil }) {
-		result.Status = http.StatusMultiStatus
-	}
-	return result, a.explain(ctx, err)
+func (a *API) sendBatch(ctx context.Context, c *broker.Caller, in *batch) (manage.Page[messaging.Outcome], error) {
+	outcomes, err := a.opts.Messaging.SendAll(ctx, c, in.Topic, in.Body.Messages)
+	return listed(outcomes, cmp.Or(err, messaging.Incomplete(outcomes, outcomes)))
 }

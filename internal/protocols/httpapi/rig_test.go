@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -75,7 +76,8 @@ func optionsOn(t testing.TB, shards leader.Options, maxMessageBytes int) Options
 	var running sync.WaitGroup
 	running.Go(func() { transactions.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	m := manage.New(router, manage.Options{})
+	m := manage.New(router, manage.Options{RouteAge: func() time.Duration { return 0 }, Throttled: slog.New(slog.DiscardHandler)})
+	running.Go(func() { m.RunResizes(t.Context()) })
 	g := gateway.New(gateway.Options{Router: router, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
 	b := browse.New(router, m)
 	return Options{

@@ -118,10 +118,17 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(&budgeted.memory, exchangeKey{}, &exchange{w, r, c, body, rule}))
+		x := &exchange{w, r, c, body, rule}
+		r = r.WithContext(context.WithValue(&budgeted.memory, exchangeKey{}, x))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.Header.Del("Content-Type") // it is JSON, whatever curl -d says
-		serve(humago.NewContext(op, r, w))
+		d.a.serveOnce(w, r, x, func(w http.ResponseWriter, r *http.Request) {
+			if err := d.a.checkState(w, r, c, rule); err != nil {
+				problem.Write(w, err)
+				return
+			}
+			serve(humago.NewContext(op, r, w))
+		})
 	})
 }
 

@@ -1,11 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"net/http"
-	"slices"
-
-	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -46,11 +43,7 @@ func (a *API) routingRoutes(r routes) {
 	}) (none, error) {
 		return none{}, s.DeleteExchange(ctx, c, in.Exchange, in.Discard)
 	})
-	op := operation("POST /exchanges/{exchange}/publish", "publish", "Route messages, and store their copies")
-	op.Metadata = map[string]any{messageSizeFactor: 2} // base64 and JSON add overhead
-	huma.Register(r.API, op, a.publish)
-	responses := r.OpenAPI().Paths[op.Path].Post.Responses
-	responses["207"] = &huma.Response{Description: "Some copies are not in their topics", Content: responses["200"].Content}
+	route(r, "POST /exchanges/{exchange}/publish", "publish", "Route messages, and store their copies", a.publish, withEncodedMessages)
 	a.bindingRoutes(r)
 }
 
@@ -91,18 +84,7 @@ type publication struct {
 	}
 }
 
-type publicationResult struct {
-	Status int
-	Body   manage.Page[routing.Published]
-}
-
-func (a *API) publish(ctx context.Context, in *publication) (*publicationResult, error) {
-	page, err := listed(a.opts.Routing.Publish(ctx, exchangeOf(ctx).caller, in.Exchange, in.Body.Messages))
-	result := &publicationResult{http.StatusOK, page}
-	for _, one := range page.Items {
-		if slices.ContainsFunc(one.Copies, func(c routing.Copy) bool { return c.Sent == nil }) {
-			result.Status = http.StatusMultiStatus
-		}
-	}
-	return result, a.explain(ctx, err)
+func (a *API) publish(ctx context.Context, c *broker.Caller, in *publication) (manage.Page[routing.Published], error) {
+	results, err := a.opts.Routing.Publish(ctx, c, in.Exchange, in.Body.Messages)
+	return listed(results, cmp.Or(err, routing.Incomplete(results)))
 }

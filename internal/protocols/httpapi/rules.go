@@ -86,6 +86,8 @@ var routeRules = map[string]routeRule{
 	"POST /transactions/{shard}/{position}/commit":   {action: admission.Intervene, resource: admission.Producer, classic: true},
 	"POST /transactions/{shard}/{position}/rollback": {action: admission.Intervene, resource: admission.Producer, classic: true},
 	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer, classic: true},
+	"POST /transactions/{shard}/{position}/dismiss":  {action: admission.Intervene, resource: admission.Producer},
+	"GET /abandoned-transactions":                    {action: admission.View, resource: admission.Producer, repeatable: true},
 	"GET /kafka-transactions":                        {action: admission.View, resource: admission.Producer, repeatable: true},
 	"POST /kafka-transactions/abort":                 {action: admission.Intervene, resource: admission.Producer},
 	"GET /branches":                                  {action: admission.View, resource: admission.Producer, repeatable: true},

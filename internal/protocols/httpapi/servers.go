@@ -20,8 +20,11 @@ func (a *API) serverRoutes(r routes) {
 	route(r, "GET /settings", "list-settings", "List settings", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.Setting], error) {
 		return listed(m.Settings(ctx, c))
 	})
-	routeNoContent(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
-		return none{}, m.ChangeSettings(ctx, c, in.Body)
+	routeNoContent(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct {
+		Discard bool `query:"discard" doc:"Give up the awaited messages that a new retention deletes."`
+		Body    map[string]string
+	}) (none, error) {
+		return none{}, m.ChangeSettings(ctx, c, in.Body, in.Discard)
 	})
 	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk",
 		func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[topology.ShardInfo], error) {

@@ -198,7 +198,7 @@ func (b backend) Watch() (changed func() bool) {
 // Paused implements [coordinator.Backend].
 func (b backend) Paused(group string) bool {
 	g, exists := b.catalog.Group(group)
-	return exists && (breaker.KeptOpen(&g) || !g.ConsumeEnable)
+	return exists && breaker.Held(&g)
 }
 
 // presence is a member as a client of all shards, so that they admit its subscriptions, and lag, alarms and the console show it.

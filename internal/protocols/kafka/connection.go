@@ -37,6 +37,7 @@ type connection struct {
 	backlog backlog // see readahead.go
 
 	refusedReturn bool // see keepsOldPartitions
+	anonymous     bool // it is among the server's anonymousClients
 }
 
 // measure returns the size of a frame and the memory that its request needs. It implements [frontend.Framing.Measure].

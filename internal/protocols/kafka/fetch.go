@@ -86,7 +86,9 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes), uncommitted: in.IsolationLevel != readCommitted}
 	f.markers, c.batches = in.Version >= firstVersionWithMarkers, fetchedBatches{}
+	c.noteIfAnonymous()
 	f.plan(in, out)
+	c.server.starts.recordFetch(c.clientKey(), f.shards)
 	until, minBytes := time.Now().Add(min(millis(in.MaxWaitMillis), maxFetchWait)), min(int(in.MinBytes), f.maxBytes)
 	elements := len(in.Topics)
 	for _, t := range in.Topics {

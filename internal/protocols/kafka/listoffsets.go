@@ -74,6 +74,9 @@ func (c *call) findOffset(ctx context.Context, t *topic, in *kmsg.ListOffsetsReq
 		found, err = c.session.FindSpecial(ctx, at.shard, at.Topic, at.Queue, special.offset)
 	case ms < 0:
 		found.Offset, err = c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest, Stable: committed})
+		if err == nil {
+			c.server.starts.recordEnd(c.clientKey(), at, found.Offset)
+		}
 	default:
 		found, err = c.session.FindTime(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
 	}

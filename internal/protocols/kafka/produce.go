@@ -31,6 +31,7 @@ const (
 )
 
 func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
+	c.noteIfAnonymous()
 	if in.Version < firstProduceVersion {
 		c.fail(ofPartition, code.UnsupportedVersion)
 		c.silent = true

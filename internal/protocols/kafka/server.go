@@ -54,15 +54,19 @@ type Server struct {
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
 	wasCurrent  atomic.Bool                             // see hasOnlyCheckpoint
 
-	expiry   expiry
-	topicIDs topicIndex
-	counts   counts
+	anonymous anonymousClients
+	starts    startTable
+	expiry    expiry
+	topicIDs  topicIndex
+	counts    counts
 }
 
 // New creates a server. Connections are served once Run is called.
 func New(o Options) *Server {
 	l := o.Listener
-	return &Server{opts: o, catalog: l.Gateway.Catalog(), gateway: l.Gateway, log: l.Log}
+	s := &Server{opts: o, catalog: l.Gateway.Catalog(), gateway: l.Gateway, log: l.Log}
+	startsOp.Handle(o.Manage, s.findStarts)
+	return s
 }
 
 // Run implements [frontend.Server].
@@ -73,6 +77,7 @@ func (s *Server) Run(ctx context.Context) error {
 	coordination.Go(s.log, func() { s.expireGroups(ctx) })
 	s.opts.Listener.Serve(ctx, func(conn *frontend.Conn) error {
 		c := &connection{Conn: conn, server: s}
+		defer s.anonymous.addresses.Delete(c)
 		return conn.ServeInOrder(ctx, frontend.Framing{HeadBytes: headBytes, Measure: s.measure}, c.answer)
 	})
 	return nil

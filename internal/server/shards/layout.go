@@ -56,8 +56,8 @@ func (c *LayoutCache) current(control *broker.Broker) *cachedLayout {
 }
 
 // SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.
-// With keepOrder, ordered topics spread to new shards by a resize.
-func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout, keepOrder bool) (err error) {
+// Topics that need their order spread to new shards by a resize.
+func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout) (err error) {
 	for _, name := range l.Names()[1:] {
 		if _, taken := control.CatalogTopic(name); taken && Layout(control).Find(name) == nil {
 			return fmt.Errorf("there is a topic %s, and the new shard needs that name for its own: delete the topic first", name)
@@ -90,9 +90,9 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout,
 		}
 	}
 	old, admin := Layout(control), control.Admin(rebalancer())
-	added := slices.DeleteFunc(l.Names(), func(name string) bool { return old.Find(name) != nil })
+	added := slices.DeleteFunc(l.Names()[1:], func(name string) bool { return old.Find(name) != nil })
 	var ordered []string
-	if keepOrder && len(old.Shards) > 1 && len(added) > 0 {
+	if len(added) > 0 {
 		if ordered, err = admin.ConfineOrdered(ctx); err != nil {
 			return err
 		}

@@ -235,6 +235,7 @@ var layers = []layerRule{
 	{path: "internal/testing/conformance", layer: 6, onlyBy: "nobody"},      // tests only
 
 	{path: "internal/usecases/problem", layer: 6, sublayer: 11},
+	{path: "internal/usecases/confirm", layer: 6, sublayer: 11},
 	{path: "internal/protocols/apiclient", layer: 6, sublayer: 12},
 	{path: "internal/usecases/manage", layer: 6, sublayer: 12},
 	{path: "internal/usecases/alarm/notify", layer: 6, sublayer: 11},

@@ -112,6 +112,7 @@ func httpMoves() []*way {
 		route("POST /transactions/{shard}/{position}/commit", byOperator, operate, half, nil).with("", isStored),
 		route("POST /transactions/{shard}/{position}/rollback", byOperator, operate, half, nil),
 		route("POST /transactions/{shard}/{position}/resume", byOperator, operate, half, nil).with("", answers(message.TopicTransactionStale)),
+		route("POST /transactions/{shard}/{position}/dismiss", byOperator, operate, half, nil).with("", answers(message.TopicTransactionStale)),
 		route("POST /kafka-transactions/abort", byOperator, operate, openedByRoot, func(c *cell) any { return fields{"transactional_id": c.name} }),
 		route("POST /branches/{shard}/{xid}/commit", byOperator, operate, prepared, nil).with("", isStored),
 		route("POST /branches/{shard}/{xid}/rollback", byOperator, operate, prepared, nil),

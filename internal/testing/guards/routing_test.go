@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 	"github.com/metaqio/metaq/message"
@@ -149,7 +150,7 @@ func (c *cell) published() fields {
 
 func (c *cell) publishOverHTTP(as credential) error {
 	var page manage.Page[routing.Published]
-	if err := c.api(as).Do(c.ctx(), "POST", "/exchanges/"+c.name+"/publish", fields{"messages": []fields{c.published()}}, &page); err != nil {
+	if err := c.api(as).Do(c.ctx(), "POST", "/exchanges/"+c.name+"/publish", fields{"messages": []fields{c.published()}}, &page); err != nil && !problem.DecodeItems(err, &page.Items) {
 		return err
 	}
 	return refusalOf(&page.Items[0])

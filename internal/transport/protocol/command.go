@@ -31,6 +31,14 @@ const (
 	FlagOneway   = 2 // must not be answered
 	// FlagLargeProperties is ours, and RocketMQ ignores it: the client sends properties of any size, and reads their stored form.
 	FlagLargeProperties = 1 << 16
+	// FlagFollows is ours too. It has a send refused if an earlier send of its chain was, since the last one without this flag.
+	FlagFollows = 1 << 17
+)
+
+// A chain is the sends on one connection whose order a client keeps. Its number, from 1 to MaxChain, is in the highest bits of their Flag.
+const (
+	ChainShift = 18
+	MaxChain   = 1<<13 - 1
 )
 
 // MaxSentProperties is how many bytes of properties fit into the header of a send, beside its other fields.

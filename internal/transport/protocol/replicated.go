@@ -34,9 +34,10 @@ const (
 
 // Values of FieldDetail.
 const (
-	DetailNoLeader = "no-leader" // nothing was changed, and another node may serve
-	DetailStopping = "stopping"  // the request may have been carried out
-	DetailRecalled = "recalled"  // by an earlier request
+	DetailNoLeader   = "no-leader"    // nothing was changed, and another node may serve
+	DetailStopping   = "stopping"     // the request may have been carried out
+	DetailRecalled   = "recalled"     // by an earlier request
+	DetailOutOfOrder = "out-of-order" // nothing was stored; see FlagFollows
 )
 
 // Detail is FieldDetail of an answer, or "". Older servers and RocketMQ's have only their remark to go by.

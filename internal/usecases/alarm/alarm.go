@@ -74,6 +74,7 @@ type tracked struct {
 	ToldAt   time.Time `json:"told_at,omitzero"`
 	Text     Text      `json:"text,omitzero"`     // stores Alarm.Finding, which the API leaves out
 	Version  string    `json:"version,omitempty"` // finding.version
+	Lost     bool      `json:"lost,omitempty"`    // its condition has ended by a loss
 
 	Labels map[string]*notify.Labels `json:"labels,omitempty"` // for the Alertmanagers in Told; never changed in place
 

@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/doctest"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
@@ -106,10 +107,13 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		r.Leads = true
 		return &sample.Sample{Replicas: []sample.Replica{r}}
 	}
+	held := entry.DefaultGroup("held")
+	held.ConsumeEnable = false
 	signals := map[Kind]*sample.Sample{
 		DeadLetters:          group(sample.Group{LastDead: &sample.DeadLetter{Burst: 1, Reason: "a\r\nb\xff" + strings.Repeat("c", 9000)}}),
 		Lag:                  lagging("G"),
 		LagAge:               group(sample.Group{Lag: 1, OutRate: 1, LagAge: time.Hour}),
+		GroupHeld:            group(sample.Group{Name: "held", Lag: 1, LagAge: time.Hour}),
 		RetryRate:            group(sample.Group{RetryRate: 2}),
 		NoConsumer:           group(sample.Group{Lag: 1}),
 		UnequalSubscriptions: group(sample.Group{Conflicts: []string{"members differ"}}),
@@ -193,6 +197,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 			stalled = importing.Imports.Put("east", importing.Import{Reported: time.Now().Add(-time.Hour)})
 		}
 		require.NoError(t, s.records.Write(t.Context(), stalled, backup))
+		require.NoError(t, s.opts.Broker.Admin(broker.ServerCaller()).PutGroup(t.Context(), held))
 		found := slices.Collect(maps.Values(w.find(signals[k.Kind])))
 		require.Len(t, found, 1, k.Kind)
 		require.Equal(t, k.Kind, found[0].rule.Kind)

@@ -22,7 +22,7 @@ type finding struct {
 	value                 float64
 	summary, topic, owner string
 	text                  Text // the summary, for translation
-	// event is when a dead letter was stored or a reviewer decided, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
+	// event is when a dead letter was stored, a reviewer decided or a term ends, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
 	event int64
 	old   bool
 
@@ -35,6 +35,7 @@ type findings struct {
 	rules ruleSet
 	owner func(kind, name string) string
 	delay func(group string) time.Duration // see Options.Delay
+	held  func(group string) bool          // by an operator; may be nil
 	found map[key]*finding
 }
 
@@ -156,8 +157,10 @@ func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 		}
 		return f
 	}
-	name, behind := names.ShownGroup(g.Name), oneIf(!fs.waitsAsMeant(g))
+	held := g.Lag > 0 && fs.held != nil && fs.held(g.Name)
+	name, behind := names.ShownGroup(g.Name), oneIf(!held && !fs.waitsAsMeant(g))
 	fullest := worst(g, func(s *sample.Subscription) int64 { return s.Lag })
+	check(GroupHeld, fullest, oneIf(held)*g.LagAge.Seconds()).say("Group %s is held, and a message has waited %v (lag %d)", name, g.LagAge.Round(time.Second), g.Lag)
 	if f := check(Lag, fullest, behind*float64(g.Lag)); f != nil {
 		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", name, g.Lag, names.ShownTopic(f.topic), g.OutRate)
 	}
@@ -302,6 +305,9 @@ type Expiring struct {
 
 func (fs *findings) expiring(e Expiring) {
 	f := fs.check(Expiry, e.Kind+"/"+e.Name, 1)
+	if f != nil {
+		f.event = e.Expires.UnixMilli()
+	}
 	switch when := e.Expires.UTC().Format(time.RFC3339); {
 	case f == nil:
 	case e.Owner == "":

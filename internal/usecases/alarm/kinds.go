@@ -17,6 +17,7 @@ const (
 	LagAge                Kind = "lag-age"
 	RetryRate             Kind = "retry-rate"
 	NoConsumer            Kind = "no-consumer"
+	GroupHeld             Kind = "group-held"
 	GroupAbsent           Kind = "group-absent"
 	UnequalSubscriptions  Kind = "unequal-subscriptions"
 	OffsetJump            Kind = "offset-jump"
@@ -109,6 +110,8 @@ var kinds = []KindInfo{
 		"Look at the consumers' logs and at the services that they call.", 1, 300, Warning},
 	{NoConsumer, ofGroup, "messages", "Messages wait for a group that has no consumer.",
 		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 0, 300, Warning},
+	{GroupHeld, ofGroup, "seconds", "A message has waited long, because an operator holds its group.",
+		"Resume it with `metaq breaker close GROUP`, or `metaq group update GROUP --consume`.", 600, 60, Warning},
 	{GroupAbsent, ofGroup, "percent", "Messages wait for a group that has gone away. After `group-absence-time` retention deletes them.",
 		"Start the consumers, or remove an unused group with `metaq group delete GROUP`, and a member or subscription with `metaq offset delete --member`.", 14, 0, Warning},
 	{UnequalSubscriptions, ofGroup, "", "Members of the group differ in topics, filters or model, share a client id, or get a FIFO topic in parallel.",
@@ -134,7 +137,7 @@ var kinds = []KindInfo{
 	{OldTransactions, ofShard, "seconds", "A producer has neither committed nor rolled back a transaction.",
 		"Start a producer of that group, or find it with `metaq txn list` and decide it yourself.", 300, 60, Warning},
 	{AbandonedTransactions, ofShard, "messages", "The server has given up on transactions, so no consumer gets their messages.",
-		"Find them with `metaq message get --topic TRANS_CHECK_MAX_TIME_TOPIC`, and use `metaq txn resume`. Purging that topic ends the alarm.", 0, 0, Critical},
+		"Find them with `metaq txn abandoned list`, and resume or dismiss each.", 0, 0, Critical},
 	{UndeliveredTimers, ofShard, "messages", "Delayed messages could not enter their topic.",
 		"Find them with `metaq message get --topic TIMER_UNDELIVERED_TOPIC`, and send them again. Purging that topic ends the alarm.", 0, 0, Warning},
 	{OldBranches, ofShard, "seconds", "A transaction manager has not finished an XA branch.",

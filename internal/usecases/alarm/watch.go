@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
@@ -85,7 +86,7 @@ func (w *watch) run(ctx context.Context, take func(context.Context) *sample.Samp
 }
 
 func (w *watch) find(s *sample.Sample) map[key]*finding {
-	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, delay: w.opts.Delay, found: make(map[key]*finding, w.found)}
+	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, delay: w.opts.Delay, held: w.isHeld, found: make(map[key]*finding, w.found)}
 	fs.examine(s)
 	for _, e := range w.opts.Expiring() {
 		fs.expiring(e)
@@ -110,6 +111,11 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	return fs.found
 }
 
+func (w *watch) isHeld(group string) bool {
+	g, exists := w.opts.Broker.Group(group)
+	return exists && breaker.Held(&g)
+}
+
 // audience is what notifications need from the records. It is read once for each sample.
 type audience struct {
 	route         func(owner string) []Receiver
@@ -126,7 +132,7 @@ func (w *watch) evaluate(s *sample.Sample) {
 	defer w.mu.Unlock()
 	w.logged = 0
 	for _, a := range w.alarms {
-		if !hidden(s, &a.Alarm) && !awaitsSync(s, a, now) {
+		if !hidden(s, &a.Alarm) && !awaitsSync(s, a, now) && !isUnfinished(s, &a.Alarm) {
 			a.misses++
 		}
 	}
@@ -144,7 +150,10 @@ func (w *watch) evaluate(s *sample.Sample) {
 			if a.Revision != 0 {
 				w.change()
 			}
-		case a.State == Firing && a.misses >= calmSamples:
+		case a.State == Firing && a.misses >= calmSamples && !w.keepIfLost(s, a):
+			if a.Kind == Expiry && a.Event != 0 && w.records.Now().UnixMilli() >= a.Event { // it has expired, which is no recovery
+				a.Told = nil
+			}
 			w.resolve(a, to.link, now)
 		case a.State == Firing && silencedUntil(quiet, &a.Alarm).IsZero():
 			w.announce(a, to, now)
@@ -200,7 +209,7 @@ func (w *watch) raise(k key, f *finding, now time.Time) {
 	if a.State == Firing && a.Version != f.version { // a reminder is due at once
 		a.FiredAt, a.ToldAt, a.TakenBy, a.Revision = now, time.Time{}, "", w.change()
 	}
-	a.Version, a.users = f.version, f.users
+	a.Version, a.users, a.Lost = f.version, f.users, false
 	if a.State == Pending && now.Sub(a.Since) >= time.Duration(f.rule.ForSeconds)*time.Second {
 		a.State, a.FiredAt, a.ToldAt, a.Revision = Firing, now, now, w.change()
 		w.log().Warn("an alarm fires", "event", "alarm-firing", "alarm", a.ID, "summary", a.Summary, "do", k.kind.info().Next)

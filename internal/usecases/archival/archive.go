@@ -69,6 +69,7 @@ type TopicSpace struct {
 	KeepsUnconsumed bool   `json:"keeps_unconsumed,omitempty" doc:"Its attribute retention.unconsumed is keep."`
 	Archived        bool   `json:"archived,omitempty" doc:"It is uploaded to the archive, or still has objects."`
 	Space
+	Bytes     int64     `json:"bytes" doc:"Of its messages in the log, before compression. disk_bytes assumes that all topics of a shard compress alike."`
 	Inherited int64     `json:"inherited_objects,omitempty" doc:"Objects of the cluster that this one is a restored copy of. They are never deleted from here."`
 	Oldest    time.Time `json:"oldest,omitzero" doc:"The store time of the first message in the archive."`
 }
@@ -118,7 +119,9 @@ func (out *shardSpace) addTopics(s manage.Shard, topics []sample.Topic) {
 	share := float64(out.DiskBytes) / float64(max(records, out.LogBytes, 1))
 	for i, space := range spaces {
 		if space.Logged+space.Stored > 0 {
-			out.Topics = append(out.Topics, TopicSpace{Topic: topics[i].Name, Space: Space{DiskBytes: int64(share*float64(space.Logged)) + space.Stored, RetainedBytes: space.Stored}})
+			out.Topics = append(out.Topics, TopicSpace{
+				Topic: topics[i].Name, Bytes: space.Logged, Space: Space{DiskBytes: int64(share*float64(space.Logged)) + space.Stored, RetainedBytes: space.Stored},
+			})
 			out.add(Space{DiskBytes: space.Stored, RetainedBytes: space.Stored})
 		}
 	}
@@ -132,6 +135,7 @@ func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {
 			sum := sums[t.Topic]
 			sum.Topic, sum.Archived, sum.Inherited = t.Topic, sum.Archived || t.Archived, sum.Inherited+t.Inherited
 			sum.add(t.Space)
+			sum.Bytes += t.Bytes
 			if sum.Oldest.IsZero() || !t.Oldest.IsZero() && t.Oldest.Before(sum.Oldest) {
 				sum.Oldest = t.Oldest
 			}

@@ -93,7 +93,7 @@ func Track(s manage.Shard, group string, r *message.Record) TrackState {
 		return TrackConsumed
 	case s.Clients.UsesKafka(group):
 		return TrackUncommitted
-	case len(members) == 0:
+	case len(members) == 0 && !s.Admin(s.Caller).HasWorker(group, string(r.Topic)): // a consumer over HTTP is no member
 		return TrackOffline
 	case b.Client != "" && int64(r.QueueOffset-b.Oldest) < b.Given:
 		return TrackPulled

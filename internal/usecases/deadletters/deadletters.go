@@ -179,7 +179,7 @@ func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group
 			all.add(n)
 		}
 	}
-	all.AsOf = ends.String()
+	all.AsOf = m.asOfText(ends, "")
 	slices.SortStableFunc(all.Reasons, func(a, b ReasonCount) int { return cmp.Compare(b.Count, a.Count) })
 	return all, m.ignoreMissingTopic(group, err)
 }
@@ -222,7 +222,7 @@ func deadLetters(q *browse.Scan, found []browse.Message) []DeadLetter {
 // DeadLetterFilter chooses dead letters.
 type DeadLetterFilter struct {
 	State     string `json:"state,omitempty" query:"state" enum:"new,resent,dismissed,all" doc:"New unless given."`
-	AsOf      string `json:"as_of,omitempty" query:"as_of" maxLength:"8000" example:"e30" doc:"From an earlier answer: leaves out the dead letters that have come since."`
+	AsOf      string `json:"as_of,omitempty" query:"as_of" maxLength:"8000" example:"e30" doc:"From an earlier answer: leaves out the dead letters that have come since, and counts ages from then."`
 	Reason    string `json:"reason,omitempty" query:"reason" maxLength:"255"`
 	Topic     string `json:"topic,omitempty" query:"topic" maxLength:"255" doc:"From which they came."`
 	ErrorKind string `json:"error_kind,omitempty" query:"error_kind" maxLength:"255" cbor:",omitempty"`
@@ -247,6 +247,10 @@ type DeadLetterQuery struct {
 }
 
 func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*browse.Scan, error) {
+	asOf, asked, badAsOf := parseAsOf(q.AsOf)
+	if !asked.IsZero() {
+		q.From, q.Until = manage.ResolveAge(q.From, asked), manage.ResolveAge(q.Until, asked)
+	}
 	s, err := m.browse.ParseScan(message.DLQTopic(group), browse.MessageQuery{
 		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, manage.Earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
@@ -254,12 +258,35 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 		message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
 	s.State, errs[0] = stateOrNew(q.State)
-	if q.AsOf != "" {
-		if s.Before, errs[1] = manage.ParseCursor(q.AsOf); errs[1] != nil {
-			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
-		}
-	}
+	s.Before, errs[1] = asOf, badAsOf
 	return s, cmp.Or(m.browse.AdmitScan(c, s), err, errs[0], errs[1], checkReason(q.Reason))
+}
+
+// timeKey has the time of an answer in its field as_of. No shard has this name.
+const timeKey = ""
+
+// asOfText returns the field as_of for the ends of the shards' letters. earlier is that field of the request.
+func (m *Service) asOfText(ends manage.Cursor, earlier string) string {
+	all := manage.Cursor{timeKey: {m.catalog.Admin(nil).Now()}}
+	if _, asked, _ := parseAsOf(earlier); !asked.IsZero() {
+		all[timeKey] = manage.CursorPosition{asked.UnixMilli()}
+	}
+	maps.Copy(all, ends)
+	return all.String()
+}
+
+// parseAsOf is the inverse of asOfText. The results are zero for "".
+func parseAsOf(text string) (ends manage.Cursor, asked time.Time, _ error) {
+	if text == "" {
+		return nil, asked, nil
+	}
+	ends, err := manage.ParseCursor(text)
+	if err != nil {
+		return nil, asked, invalid("as_of %.40q is not the field as_of of an earlier answer", text)
+	}
+	asked = manage.TimeFromMillis(ends[timeKey][0])
+	delete(ends, timeKey)
+	return ends, asked, nil
 }
 
 func checkReason(reason string) error {

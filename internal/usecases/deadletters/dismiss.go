@@ -57,7 +57,7 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 	if err != nil {
 		return done, err
 	}
-	done.AsOf = s.Before.String()
+	done.AsOf = m.asOfText(s.Before, r.AsOf)
 	if r.DryRun {
 		done.Dismissed, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return done, err

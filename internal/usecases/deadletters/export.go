@@ -23,8 +23,8 @@ var exportColumns = []string{"id", "shard", "position", "died", "reason", "topic
 
 // ExportDeadLetters writes a group's dead letters as "jsonl", which is exact, or as "csv", which is safe to open in a spreadsheet. A request that
 // is refused writes nothing.
-func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter, format string, w io.Writer) error {
-	s, _, err := m.allDead(ctx, c, group, f)
+func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection, format string, w io.Writer) error {
+	s, _, err := m.selectDead(ctx, c, group, sel)
 	if err == nil {
 		err = m.catalog.AdmitBodies(c, s.Topic)
 	}

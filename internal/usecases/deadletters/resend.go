@@ -129,7 +129,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	if err != nil {
 		return Resend{}, err
 	}
-	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, AsOf: s.Before.String(), Total: total, Started: time.Now().UTC()}
+	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, AsOf: m.asOfText(s.Before, r.AsOf), Total: total, Started: time.Now().UTC()}
 	warning := m.manage.Caveats(ctx, c, group).Resend // it is not stored, because the consumers may change
 	if r.DryRun {
 		begun.Examined, begun.Warning = total, warning

@@ -41,7 +41,9 @@ const (
 	Passed       Kind = "passed"      // acknowledged, or skipped by a reset
 	Filtered     Kind = "filtered"
 	Broadcast    Kind = "broadcast"
-	Recalled     Kind = "recalled" // the retry was recalled
+	Recalled     Kind = "recalled"  // the retry, or the delayed message, was recalled
+	Held         Kind = "held"      // an operator keeps all messages from the group
+	Dismissed    Kind = "dismissed" // the dead letter
 )
 
 // Expired is the reason for the retry of a popped message.
@@ -77,7 +79,7 @@ type Path struct {
 
 // Step is an event, or the present state.
 type Step struct {
-	Kind    Kind        `json:"kind" enum:"sent,prepared,delayed,stored,sent-back,retried,dead,resent,delivered,handled,handler-failed,retry-pending,waiting,no-consumer,in-flight,passed,filtered,broadcast,recalled,uncommitted"`
+	Kind    Kind        `json:"kind" enum:"sent,prepared,delayed,stored,sent-back,retried,dead,resent,delivered,handled,handler-failed,retry-pending,waiting,no-consumer,in-flight,passed,filtered,broadcast,recalled,uncommitted,held,dismissed"`
 	Time    time.Time   `json:"time,omitzero" doc:"Of retry-pending, when it is due."`
 	Attempt int32       `json:"attempt,omitempty" doc:"From 1."`
 	Client  string      `json:"client,omitempty"`

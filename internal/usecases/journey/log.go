@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -131,6 +133,12 @@ func (in *inquiry) arrival(ctx context.Context, parked []*message.Record) (store
 		stored = found[0]
 		in.Steps = append(in.Steps, in.step(Stored, stored))
 	}
+	if _, exists := in.shard.Topic(in.Topic); exists && stored == nil && in.ID != "" && len(in.Steps) == 1 && in.Steps[0].Kind == Delayed {
+		waiting, err := in.shard.Admin(in.shard.Caller).Timer(message.Position(in.Steps[0].Message.Position))
+		if err == nil && len(waiting.Timers) == 0 && len(in.copies(ctx, in.Topic)) == 0 { // it may have come just now
+			in.Steps = append(in.Steps, Step{Kind: Recalled})
+		}
+	}
 	first := cmp.Or(stored, in.asked)
 	in.Steps = slices.Insert(in.Steps, 0, Step{Kind: Sent, Time: moment(first.BornTime), Client: first.BornHost.String()})
 	return stored
@@ -163,7 +171,15 @@ func (in *inquiry) path(ctx context.Context, group string, stored *message.Recor
 		}
 		steps = append(steps, step)
 	}
-	if last == nil || string(last.Topic) == message.DLQTopic(group) {
+	if last == nil {
+		return steps
+	}
+	if string(last.Topic) == message.DLQTopic(group) {
+		set, err := in.shard.Admin(in.shard.Caller).Letters().Read(group)
+		in.err = cmp.Or(in.err, err)
+		if err == nil && set.StateOf(letters.LetterOf(last)) == letters.Dismissed {
+			steps = append(steps, Step{Kind: Dismissed})
+		}
 		return steps
 	}
 	return append(steps, in.state(group, last))
@@ -181,6 +197,9 @@ func (in *inquiry) state(group string, r *message.Record) Step {
 		return Step{Kind: RetryPending, Time: moment(waiting.Timers[0].Due)}
 	}
 	step := Step{Kind: states[browse.Track(in.shard, group, r)]}
+	if g, exists := in.shard.Group(group); exists && breaker.Held(&g) && slices.Contains([]Kind{Waiting, NoConsumer, Uncommitted}, step.Kind) {
+		step.Kind = Held
+	}
 	if queues := a.Backlog(group, string(r.Topic)); step.Kind == InFlight && int(r.QueueID) < len(queues) {
 		step.Client = queues[r.QueueID].Client
 	}

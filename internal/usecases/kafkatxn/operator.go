@@ -34,21 +34,33 @@ var shownStates = map[State]string{Ongoing: ShownOpen, PrepareCommit: ShownCommi
 
 // Ref names a transactional ID, which may have any characters.
 type Ref struct {
-	ID string `json:"transactional_id" minLength:"1" maxLength:"1024"`
+	ID    string    `json:"transactional_id" minLength:"1" maxLength:"1024"`
+	Began time.Time `json:"began,omitzero" doc:"As it was listed. A later transaction of the same ID is then not aborted."`
+}
+
+type begunTransaction struct {
+	ID    string
+	Began int64 // ms; 0: any
 }
 
 var (
 	listOp  = leader.Op[struct{}, []Listed]{Name: "list-kafka-transactions", Repeatable: true, Large: true}
 	abortOp = leader.Op[string, struct{}]{Name: "abort-kafka-transaction"}
+	// abortBegunOp has a name of its own, so that a node which would ignore the time refuses it.
+	abortBegunOp = leader.Op[begunTransaction, struct{}]{Name: "abort-begun-kafka-transaction"}
 )
 
 func (s *Service) handleOperators() {
 	handle(s, listOp, func(_ context.Context, c *Coordinator, _ *broker.Caller, _ struct{}) ([]Listed, error) {
 		return c.List(func(r *Row) bool { return r.State.IsOpen() }), nil
 	})
-	handle(s, abortOp, func(ctx context.Context, c *Coordinator, by *broker.Caller, id string) (done struct{}, _ error) {
-		change := audit.Change{Action: "abort", Kind: "kafka-transaction", Name: id}
-		return done, c.control.Audit.Do(ctx, by, &change, func(ctx context.Context) error { return c.abortFor(ctx, id) })
+	abort := func(ctx context.Context, c *Coordinator, by *broker.Caller, t begunTransaction) (done struct{}, _ error) {
+		change := audit.Change{Action: "abort", Kind: "kafka-transaction", Name: t.ID}
+		return done, c.control.Audit.Do(ctx, by, &change, func(ctx context.Context) error { return c.abortFor(ctx, t.ID, t.Began) })
+	}
+	handle(s, abortBegunOp, abort)
+	handle(s, abortOp, func(ctx context.Context, c *Coordinator, by *broker.Caller, id string) (struct{}, error) {
+		return abort(ctx, c, by, begunTransaction{ID: id})
 	})
 }
 
@@ -99,20 +111,27 @@ func (t *Transaction) add(o *broker.OpenTransaction) {
 }
 
 // Abort aborts the open transaction of a transactional ID on behalf of its producer.
-func (s *Service) Abort(ctx context.Context, by *broker.Caller, id string) error {
+func (s *Service) Abort(ctx context.Context, by *broker.Caller, ref Ref) (err error) {
 	if err := s.control.Admit(by, admission.Intervene, admission.Producer.Any()); err != nil {
 		return err
 	}
-	_, err := abortOp.Call(ctx, s.router, leader.Target{Shard: s.router.Control(), Identity: by.Identity}, id)
+	to := leader.Target{Shard: s.router.Control(), Identity: by.Identity}
+	if ref.Began.IsZero() {
+		_, err = abortOp.Call(ctx, s.router, to, ref.ID)
+	} else {
+		_, err = abortBegunOp.Call(ctx, s.router, to, begunTransaction{ref.ID, ref.Began.UnixMilli()})
+	}
 	return err
 }
 
-func (c *Coordinator) abortFor(ctx context.Context, id string) error {
+func (c *Coordinator) abortFor(ctx context.Context, id string, began int64) error {
 	var completed <-chan struct{}
 	err := c.update(ctx, id, true, func(t *transaction) error {
 		switch {
 		case t == nil || !t.State.IsOpen():
 			return refusal.New(refusal.NoTransaction, "the transactional ID %.200q has no open transaction", id)
+		case began != 0 && t.Began != began:
+			return refusal.New(refusal.Conflict, "that transaction of %.200q has ended, and its producer has begun another", id)
 		case t.State == PrepareCommit:
 			return refusal.New(refusal.Conflict, "the transaction of %.200q is committed, and only waits for a shard", id)
 		case t.State == Ongoing:

@@ -137,7 +137,7 @@ func (m *Service) SetAuthentication(ctx context.Context, c *broker.Caller, chang
 	if change.DryRun {
 		return nil
 	}
-	return m.ChangeSettings(ctx, c, map[string]string{"require-authentication": change.Mode})
+	return m.ChangeSettings(ctx, c, map[string]string{"require-authentication": change.Mode}, false)
 }
 
 const forceHint = "; `metaq access enable --force` switches regardless"
@@ -157,6 +157,13 @@ func (m *Service) checkBindingsPass() error {
 	}
 }
 
+var anonymousOp = DefineRead("anonymous-clients", func(_ context.Context, s Shard, _ struct{}) ([]string, error) {
+	if s.m.opts.Anonymous == nil {
+		return nil, nil
+	}
+	return Distinct(s.m.opts.Anonymous()), nil
+})
+
 // checkClientsPass fails unless all shards show that no active client would be refused.
 func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error {
 	denials, err := m.Denials(ctx, c)
@@ -168,6 +175,10 @@ func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error 
 		if !d.Enforced && d.Protocol != admission.Binding && time.Since(d.Last) < recentDenial {
 			addresses[d.Address] = true
 		}
+	}
+	unlisted, _ := anonymousOp.each(ctx, m, c, m.shards(), struct{}{}) // Denials has named the shards that do not answer
+	for _, address := range slices.Concat(unlisted...) {
+		addresses[address] = true
 	}
 	for q := (ClientQuery{Paging: Paging{Limit: MaxLimit}}); ; {
 		page, err := m.Clients(ctx, c, q)

@@ -75,7 +75,7 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 	}
 	r.Set = r.Stored()
 	d := definer{
-		Service: m, admin: m.catalog.Admin(Definer(c)).Counted(), request: &r,
+		Service: m, admin: m.catalog.Admin(Definer(c)).Counted(r.Discard), request: &r,
 		topics: map[string][]admin.NamedEdit{}, named: map[string]bool{}, discarded: map[string][]string{},
 	}
 	d.planTopics(ctx)
@@ -164,6 +164,7 @@ func (d *definer) planTopics(ctx context.Context) {
 			continue
 		}
 		row, exists := d.catalog.CatalogTopic(t.Name)
+		row = *d.admin.AfterResize(&row)
 		for _, shard := range slices.Sorted(maps.Keys(byShard)) {
 			var before any
 			config, there := row.On(shard)

@@ -68,7 +68,7 @@ func (m *Service) drain(ctx context.Context, t *entry.Topic, version uint64) err
 	if now, _ := m.catalog.CatalogTopic(t.Name); row.Version != version || now.ID != t.ID || !now.Equal(t) { // it was changed during the count
 		return nil
 	}
-	a := m.catalog.Admin(resizer).Counted()
+	a := m.catalog.Admin(resizer).Counted(false)
 	for _, shard := range slices.Sorted(maps.Keys(cuts)) {
 		var err error
 		if cuts[shard].Whole {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/observe/collector"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -21,7 +22,8 @@ type GroupSummary struct {
 	Lag         int64  `json:"lag" doc:"Messages that it has not consumed, with those in flight."`
 	LagMillis   int64  `json:"lag_ms" doc:"The age of the oldest of them."`
 	Lost        int64  `json:"lost,omitempty" doc:"Messages that were deleted or lost before it had them, ever. They are no part of the lag."`
-	DeadLetters int64  `json:"dead_letters"`
+	DeadLetters int64  `json:"dead_letters" doc:"That are neither sent again nor dismissed."`
+	Held        bool   `json:"held,omitempty" cbor:"-" doc:"An operator keeps all messages from it."`
 	System      bool   `json:"system,omitempty"`
 }
 
@@ -108,8 +110,23 @@ func (m *Service) consumers(ctx context.Context, c *broker.Caller, groups ...str
 	return list, err
 }
 
+func (m *Service) emptySummary(name string) GroupSummary {
+	return GroupSummary{Name: name, System: systemGroup(name), Held: m.IsHeld(name)}
+}
+
+// IsHeld reports whether an operator keeps all messages from a group.
+func (m *Service) IsHeld(group string) bool {
+	g, exists := m.catalog.Group(group)
+	return exists && breaker.Held(&g)
+}
+
 func (s Shard) summary(group string, queues []Progress) GroupSummary {
 	g := GroupSummary{Members: s.Clients.Size(group), DeadLetters: stored(s.admin().Bounds(message.DLQTopic(group)))}
+	if g.DeadLetters > 0 {
+		if set, err := s.admin().Letters().Read(group); err == nil {
+			g.DeadLetters = set.Counts().New
+		}
+	}
 	for _, q := range queues {
 		g.add(GroupSummary{Lag: q.Lag, LagMillis: q.LagMillis, Lost: q.Lost})
 	}
@@ -134,7 +151,7 @@ func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 	if err != nil {
 		return page, err
 	}
-	page = ConvertPage(names, func(name string) GroupSummary { return GroupSummary{Name: name, System: systemGroup(name)} })
+	page = ConvertPage(names, func(name string) GroupSummary { return m.emptySummary(name) })
 	var parts [][]GroupSummary
 	parts, page.Missing, err = lagsOp.All(ctx, m, c, groups)
 	for _, list := range parts {
@@ -199,7 +216,7 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 	}
 	parts, missing, err := groupOp.All(ctx, m, c, groups[0])
 	g := Group{
-		GroupSummary: GroupSummary{Name: name, System: systemGroup(name)}, ID: entry.IDText(found.ID), Config: groupConfig(&found),
+		GroupSummary: m.emptySummary(name), ID: entry.IDText(found.ID), Config: groupConfig(&found),
 		Topics: groups[0].Topics, Missing: missing,
 	}
 	for _, p := range parts {

@@ -93,8 +93,8 @@ var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, i
 	return none, nil
 })
 
-// cutsBetween returns what new configurations take from a topic: by fewer read queues, by a shorter or smaller retention, and by no longer
-// keeping unconsumed messages.
+// cutsBetween returns what new configurations take from a topic: by fewer read queues, by a shorter or smaller retention, by compaction,
+// and by no longer keeping unconsumed messages.
 func (m *Service) cutsBetween(t *entry.Topic, after map[string]entry.Topic) []map[string]shardCut {
 	fewer, older, smaller, unfinished := map[string]shardCut{}, map[string]shardCut{}, map[string]shardCut{}, map[string]shardCut{}
 	_, resizing := m.catalog.Admin(resizer).Resizing(t) // then other numbers of queues are refused anyway
@@ -111,6 +111,9 @@ func (m *Service) cutsBetween(t *entry.Topic, after map[string]entry.Topic) []ma
 		}
 		if cut, ok := unconsumedCut(m.catalog.Config(), &old, &next); ok && older[shard] != cut {
 			unfinished[shard] = cut
+		}
+		if next.Compacted() && !old.Compacted() { // a later value of its key may replace any message
+			unfinished[shard] = shardCut{Older: time.Nanosecond, Unfinished: true}
 		}
 	}
 	return slices.DeleteFunc([]map[string]shardCut{fewer, older, smaller, unfinished}, func(cuts map[string]shardCut) bool { return len(cuts) == 0 })

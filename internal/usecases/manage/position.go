@@ -39,6 +39,17 @@ func (m *Service) ParseQueuePosition(field, text string) (QueuePosition, error) 
 		field, text)
 }
 
+// ResolveAge replaces an age by the time that it stood for at a moment. Any other position stays.
+func ResolveAge(position string, then time.Time) string {
+	if _, err := strconv.ParseInt(position, 10, 64); err == nil {
+		return position
+	}
+	if t, err := units.ParseAge(position, then); err == nil {
+		return t.Format(time.RFC3339Nano)
+	}
+	return position
+}
+
 // maxJSONMillis is the end of the year 9999: JSON has no later times.
 const maxJSONMillis = 253402300799999
 

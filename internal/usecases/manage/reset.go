@@ -46,9 +46,25 @@ type Moves struct {
 	Repeated int64        `json:"repeated" doc:"Messages that are consumed again; in a broadcast group, the sum over its members."`
 	Skipped  int64        `json:"skipped" doc:"Messages that are never consumed; in a broadcast group, the sum over its members."`
 	Members  []MemberMove `json:"members,omitempty" doc:"The broadcast members that are reset."`
+	Time     time.Time    `json:"time,omitzero" cbor:"-" doc:"The time that to stands for. Pass it, or the offsets, to do what a dry run has shown."`
 	Future   bool         `json:"future,omitempty" cbor:"-" doc:"The time to reset to has not come yet."`
 	Note     string       `json:"note,omitempty" cbor:"-" doc:"What a time in the future means, for people."`
 	Warning  string       `json:"warning,omitempty" doc:"Which consumers of the group do not follow."`
+}
+
+// Pinned returns the reset that does later what its dry run has shown. It names the offsets or, if those are too many, the time.
+func (r *Reset) Pinned(shown *Moves) Reset {
+	p := *r
+	switch {
+	case len(shown.Queues) > 0 && len(shown.Queues) <= MaxResetOffsets:
+		p.To, p.LikeGroup, p.Queue, p.Offsets = "", "", nil, nil
+		for _, m := range shown.Queues {
+			p.Offsets = append(p.Offsets, QueueOffset{m.Shard, m.Queue, m.To})
+		}
+	case !shown.Time.IsZero():
+		p.To = shown.Time.Format(time.RFC3339Nano)
+	}
+	return p
 }
 
 // MemberMove is what a reset does to a broadcast member.
@@ -175,6 +191,11 @@ func (r *reset) groupMove(s Shard, was admin.Backlog, to message.QueueOffset) Mo
 	next := max(to, was.Min)
 	ahead := int64(next - max(was.Offset, was.Min))
 	m := Move{s.Name, was.Queue, int64(was.Offset), int64(to), max(-ahead, 0), max(ahead, 0), int64(max(was.Max-next, 0))}
+	if was.Given > 0 { // a reset ends all leases, and members drop what they have fetched
+		passed := s.admin().LeasedBefore(r.Of.name(), r.Topic, was.Queue, was.Offset)
+		m.Skipped += s.admin().LeasedBefore(r.Of.name(), r.Topic, was.Queue, min(next, was.Offset))
+		m.Repeated += max(was.Given-passed-max(ahead, 0), 0)
+	}
 	if was.Resume < was.Offset { // the group has not been given the messages that wait in message groups
 		m.Skipped += s.admin().WaitingBetween(r.Of.name(), r.Topic, was.Queue, 0, next)
 		m.Repeated -= s.admin().WaitingBetween(r.Of.name(), r.Topic, was.Queue, next, was.Offset)
@@ -280,6 +301,9 @@ func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, e
 			Reason: refusal.Conflict, Text: fmt.Sprintf("no broadcast member of group %s has read topic %s, so the reset would move nobody", r.Of.Group, r.Topic),
 			Next: "Start the members first, or name a member to set where it starts.",
 		}
+	}
+	if r.Place.Kind == AtTime {
+		moves.Time = TimeFromMillis(r.Place.At)
 	}
 	if moves.Future = r.Place.Kind == AtTime && r.Place.At > m.catalog.Admin(nil).Now(); moves.Future {
 		moves.Note = TimeFromMillis(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"

@@ -22,7 +22,7 @@ import (
 type ResizeRequest struct {
 	Shards    int   `json:"shards,omitempty" minimum:"1" doc:"On how many the topic is written; as now unless given."`
 	Queues    int32 `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"On each shard; as now unless given."`
-	KeepOrder bool  `json:"keep_order,omitempty" doc:"Keep the order of each key, although the topic is neither ordered nor of the type FIFO."`
+	KeepOrder bool  `json:"keep_order,omitempty" doc:"Keep the order of each key, even if the topic is empty, has a partitioner of Kafka, or has only consumers that need no order."`
 	DryRun    bool  `json:"dry_run,omitempty"`
 	Drain     bool  `json:"drain,omitempty" doc:"Afterwards, remove the queues that are only read, as soon as nothing is pending there. A later resize without it calls that off."`
 }
@@ -149,9 +149,16 @@ func (m *Service) MayPass(ctx context.Context, q barrier.Question, awaits map[st
 		row, _ := resizing.Resizes.Get(m.catalog.Records, q.Topic)
 		return row.Value.Begun < q.Begun && m.catalog.Records.Now().Sub(time.UnixMilli(q.Begun)) > orphanAge && m.catalog.Ready() == nil
 	}
-	shards := slices.DeleteFunc(slices.Clone(m.shards()), func(shard string) bool { return awaits[shard] == nil }) // a shard is dropped only when it is consumed
+	shards := slices.DeleteFunc(slices.Sorted(maps.Keys(awaits)), func(shard string) bool { // a shard is dropped only when it is consumed
+		return awaits[shard] == nil || !slices.Contains(m.shards(), shard) && !m.inLayout(shard)
+	})
 	finished, _ := finishedOp.each(ctx, m, resizer, shards, barrierRequest{Question: q, Awaits: awaits})
 	return !slices.Contains(finished, false)
+}
+
+// inLayout reports whether the cluster's layout has a shard. This node finds a new one only a moment later.
+func (m *Service) inLayout(shard string) bool {
+	return m.opts.InLayout != nil && m.opts.InLayout(shard)
 }
 
 // resizePause is the interval at which resizes are checked.
@@ -242,7 +249,7 @@ func (m *Service) advanceResize(ctx context.Context, name string) error {
 		m.Settle(ctx)
 		next = resizing.Resizes.Put(name, r)
 	} else if r.Drain {
-		next = resizing.Resizes.Put(name, resizing.Resize{TopicID: r.TopicID, Begun: r.Begun, Routes: r.Routes[len(r.Routes)-1:], Drain: true})
+		next = resizing.Resizes.Put(name, resizing.Resize{TopicID: r.TopicID, Begun: r.Begun, Routes: []resizing.Route{r.Last()}, Drain: true})
 	}
 	return m.catalog.Records.Write(ctx, next.If(row.Version))
 }
@@ -264,7 +271,7 @@ func onQueues[Out any](ctx context.Context, m *Service, op Op[barrierRequest, Ou
 		own := r
 		own.Queues = queues[shard]
 		out, err := op.On(ctx, m, resizer, shard, own)
-		if refusal.Is(err, refusal.NotFound) {
+		if refusal.Is(err, refusal.NotFound) && !m.inLayout(shard) {
 			err = nil
 		}
 		return out, err

@@ -18,14 +18,19 @@ type Options struct {
 	// RouteAge is how long producers may use their old routes. It and Throttled are for RunResizes.
 	RouteAge  func() time.Duration
 	Throttled *slog.Logger
+	InLayout  func(shard string) bool
 	Settle    func(context.Context) // waits a moment for all shards to have what the control shard has
 	// Settings lists the settings of the process, and Set changes them.
 	Settings func() []protocol.Setting
 	Set      func(context.Context, map[string]string, *broker.Caller) error
+	// Retention says what changes of settings would do to the retention of each shard.
+	Retention func(map[string]string) (map[string]RetentionChange, error)
 	// Host is the store host of a shard's messages.
 	Host func(shard string) netip.AddrPort
 	// ForgetShard deletes the settings of a shard that is dropped.
 	ForgetShard func(ctx context.Context, shard string) error
+	// Anonymous lists the addresses of this node's clients that have no key, and are in no group.
+	Anonymous func() []string
 	// Assignment returns the partition assignment of a Kafka group.
 	Assignment func(group string) Assignment
 	Bindings   Bindings
@@ -52,7 +57,7 @@ type Service struct {
 // New creates a service, and adds its operations to the router.
 func New(router *leader.Router, o Options) *Service {
 	m := &Service{opts: o, router: router, catalog: router.Catalog(), changing: make(chan struct{}, 1)}
-	m.catalog.SetGuard(m.refuseLoss)
+	m.catalog.SetGuard(m.refuseLoss, m.orderNeeds)
 	for _, define := range handlers {
 		define(m)
 	}

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"maps"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -33,8 +34,12 @@ var settingsOp = defineChange("change-settings", func(ctx context.Context, s Sha
 	return done, s.m.opts.Set(ctx, values, s.Caller)
 })
 
-// ChangeSettings changes settings on all nodes: all of them, or none.
-func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values map[string]string) error {
+// ChangeSettings changes settings on all nodes: all of them, or none. See [DiscardKey] for discard.
+func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values map[string]string, discard bool) error {
+	if discard && len(values) > 0 {
+		values = maps.Clone(values)
+		values[DiscardKey] = "true"
+	}
 	_, err := settingsOp.Admitted(ctx, m, c, admission.Configure, admission.Cluster.Any(), m.Control(), values)
 	return err
 }

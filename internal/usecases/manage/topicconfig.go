@@ -46,7 +46,7 @@ type TopicChange struct {
 	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"128" doc:"An empty value removes one. message.type is the type of the topic: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE or MIXED."`
 	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
-	Discard     bool              `json:"discard,omitempty" cbor:"-" doc:"Give up what is pending in the queues that are no longer read, and the messages that a shorter retention deletes."`
+	Discard     bool              `json:"discard,omitempty" doc:"Give up what is pending in the queues that are no longer read, the order of their keys, and the messages that a shorter retention deletes."`
 }
 
 // NewTopic is a topic that is to be created.
@@ -76,11 +76,14 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 
 // store edits a topic on the shards that the change is for, and returns the result.
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
-	remark, err := s.admin().Counted().EditTopic(ctx, name, ch.Shard, edit)
+	remark, err := s.admin().Counted(ch.Discard).EditTopic(ctx, name, ch.Shard, edit)
 	if err != nil {
 		return TopicConfig{}, WithDefaultReason(err, refusal.InvalidParameter)
 	}
 	t, _ := s.CatalogTopic(name)
+	if after := s.admin().AfterResize(&t); !after.Equal(&t) {
+		t, remark = *after, strings.TrimPrefix(remark+"; the write queues change in steps that keep the order of each key, and `metaq topic show` names the step", "; ")
+	}
 	changed, ok := t.On(ch.Shard)
 	if !ok {
 		changed = t.Any()

@@ -3,7 +3,9 @@ package messaging
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -55,13 +57,31 @@ func bundle(list []encoded, t *entry.Topic, maxBytes int) (bundles [][]int) {
 	return bundles
 }
 
+// busiestFirst puts a bundle of the shard that gets the most messages in front. That shard's limits decide on the whole request, so no other shard
+// is charged more than one that could have refused.
+func busiestFirst(bundles [][]int, list []encoded) [][]int {
+	counts, first := map[string]int{}, 0
+	for i := range list {
+		counts[list[i].to.Shard]++
+	}
+	for i, members := range bundles {
+		if counts[list[members[0]].to.Shard] > counts[list[bundles[first][0]].to.Shard] {
+			first = i
+		}
+	}
+	if first == 0 {
+		return bundles
+	}
+	return slices.Concat(bundles[first:first+1], bundles[:first], bundles[first+1:])
+}
+
 // withoutBody returns the error for a missing body. A missing body is not treated as empty, because an empty body deletes its key in a
 // compacted topic.
 func withoutBody(i int) error {
 	return invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
 }
 
-// SendAll stores messages, batched by queue. It returns an error if none was stored. Otherwise it stops at the first error to preserve
+// SendAll stores messages, batched by queue. Rate limits admit all or none. It returns an error if none was stored. Otherwise it stops at the first error to preserve
 // order, and the outcomes say which messages were stored.
 func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
 	session, err := s.producer(c, topic)
@@ -87,10 +107,12 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 		return nil, err
 	}
 	outcomes := make([]Outcome, len(messages))
-	for n, members := range bundle(list, &route.Topic, maxBytes) {
+	for n, members := range busiestFirst(bundle(list, &route.Topic, maxBytes), list) {
 		var sent sending.Sent
 		if err == nil {
-			sent, err = session.Send(ctx, list[members[0]].to.Shard, join(topic, list, members))
+			r := join(topic, list, members)
+			r.Follows = n > 0
+			sent, err = session.Send(ctx, list[members[0]].to.Shard, r)
 		}
 		if err != nil && n == 0 {
 			return nil, err
@@ -110,9 +132,37 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 	return outcomes, nil
 }
 
+// Incomplete returns the error of a request of which some outcomes are failures, or nil. items are the results for the client.
+func Incomplete(outcomes []Outcome, items any) error {
+	var cause *problem.Problem
+	stored := 0
+	for _, o := range outcomes {
+		if o.Problem == nil {
+			stored++
+		} else if cause == nil || cause.Code == codeNotAttempted {
+			cause = o.Problem
+		}
+	}
+	if cause == nil {
+		return nil
+	}
+	p := *cause
+	if stored > 0 {
+		status := cause.Status
+		if status == http.StatusTooManyRequests { // which promises that nothing has taken effect
+			status = http.StatusServiceUnavailable
+		}
+		p = *problem.New(status, "partly-stored", fmt.Sprintf("only %d of %d are stored: %s", stored, len(outcomes), cause.Cause), "send those again that items shows with an error, or without a copy")
+		p.Limit, p.Setting, p.RetryAfterMillis = cause.Limit, cause.Setting, cause.RetryAfterMillis
+	}
+	return p.WithItems(items)
+}
+
+const codeNotAttempted = "not-attempted"
+
 // NotAttempted is the error of a message that must not overtake a failed one.
 func NotAttempted() error {
-	return problem.New(http.StatusFailedDependency, "not-attempted", "another message of the request has failed", "send it again")
+	return problem.New(http.StatusFailedDependency, codeNotAttempted, "another message of the request has failed", "send it again")
 }
 
 // join is the request for the messages of a bundle.

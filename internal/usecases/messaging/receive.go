@@ -44,7 +44,7 @@ func (r *Receive) Request() (*popping.Request, error) {
 	kind, text, err := browse.Expression(r.Tag, r.SQL)
 	return &popping.Request{
 		Group: []byte(r.Group), Topic: []byte(r.Topic), QueueID: queueOrAny(r.Queue), Max: r.Max, Invisible: r.Invisible.Milliseconds(), Wait: r.Wait,
-		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt), ByCommand: r.ByCommand,
+		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt), ByCommand: r.ByCommand, Worker: !r.ByCommand,
 	}, err
 }
 

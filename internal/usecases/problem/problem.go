@@ -2,6 +2,7 @@ package problem
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -25,6 +26,8 @@ type Problem struct {
 	Next    string `json:"next,omitempty" doc:"What to do."`
 
 	RetryAfterMillis int64 `json:"retry_after_ms,omitempty" doc:"When a rate limit will let the request pass. The header Retry-After has it in whole seconds."`
+
+	Items json.RawMessage `json:"items,omitempty" doc:"Of a batch or a publish: the outcome of each message, as in a successful answer."`
 }
 
 // maxCause bounds the characters of a cause, which may quote what a client has sent.
@@ -33,6 +36,19 @@ const maxCause = 2000
 // New creates a problem for an error that does not come from a use case.
 func New(status int, code, cause, next string) *Problem {
 	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Cause: fmt.Sprintf("%.*s", maxCause, cause), Next: next}
+}
+
+// WithItems returns a copy with the outcomes of a request's parts.
+func (p *Problem) WithItems(items any) *Problem {
+	with := *p
+	with.Items, _ = json.Marshal(items) // results consist of texts and numbers
+	return &with
+}
+
+// DecodeItems fills a pointer to a slice with the Items of a problem that a server has sent, and reports whether err has any.
+func DecodeItems(err error, into any) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && json.Unmarshal(p.Items, into) == nil
 }
 
 // Error is the cause and the next step.

@@ -36,12 +36,11 @@ type Options struct {
 	Manage   *manage.Service
 	Operator func() operator.Client
 	// Layout returns a copy of the layout, Save replaces that version, and the channel of Changed is closed at the next change.
-	Layout     func() placement.Layout
-	Save       func(context.Context, placement.Layout) error
-	Changed    func() <-chan struct{}
-	KeepsOrder func() bool          // whether ordered topics leave a shard by a resize
-	DrainTime  func() time.Duration // how long producers may use their old routes
-	Log        *slog.Logger
+	Layout    func() placement.Layout
+	Save      func(context.Context, placement.Layout) error
+	Changed   func() <-chan struct{}
+	DrainTime func() time.Duration // how long producers may use their old routes
+	Log       *slog.Logger
 }
 
 // Service removes shards. It is safe for concurrent use.
@@ -169,7 +168,7 @@ func (s *Service) advance(ctx context.Context, target *placement.Shard) check {
 // withdrawOrdered moves the ordered topics off all shards that are being removed. The removal of a shard continues after that.
 func (s *Service) withdrawOrdered(ctx context.Context, target *placement.Shard) check {
 	going, admin := leaving(s.opts.Layout()), s.opts.Control.Admin(server)
-	topics := admin.OrderedOn(going)
+	topics := admin.OrderedOn(ctx, going)
 	err := admin.WithdrawOrdered(ctx, topics, going)
 	if len(topics) == 0 {
 		err = s.change(ctx, target, s.beginDrain)
@@ -177,7 +176,7 @@ func (s *Service) withdrawOrdered(ctx context.Context, target *placement.Shard) 
 	if err != nil {
 		return check{of: target.Removal, left: []string{err.Error()}}
 	}
-	return check{of: target.Removal, left: []string{fmt.Sprintf("%d ordered topics are moving their keys to other shards", len(topics))}}
+	return check{of: target.Removal, left: []string{fmt.Sprintf("%d topics are moving their keys to other shards, in order", len(topics))}}
 }
 
 // leaving names the shards that are being removed.

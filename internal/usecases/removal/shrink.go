@@ -20,7 +20,7 @@ func (s *Service) Shrink(ctx context.Context, r cluster.ShrinkRequest) (report s
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	l := s.opts.Layout()
-	next := s.plan(l, r)
+	next := s.plan(ctx, l, r)
 	going := slices.DeleteFunc(slices.Clone(next.Shards), func(p placement.Shard) bool { return !p.Removal.Begun() || cmp.Or(r.Shard, p.Name) != p.Name })
 	changes := !slices.EqualFunc(l.Shards, next.Shards, func(a, b placement.Shard) bool { return a.Removal == b.Removal })
 	switch {
@@ -54,7 +54,7 @@ func (s *Service) Shrink(ctx context.Context, r cluster.ShrinkRequest) (report s
 }
 
 // plan is the layout in which the named shard is being removed too, or else exactly the shards beyond the wanted number are.
-func (s *Service) plan(l placement.Layout, r cluster.ShrinkRequest) placement.Layout {
+func (s *Service) plan(ctx context.Context, l placement.Layout, r cluster.ShrinkRequest) placement.Layout {
 	l = l.Clone()
 	for i := range l.Shards {
 		switch removal := &l.Shards[i].Removal; {
@@ -65,7 +65,7 @@ func (s *Service) plan(l placement.Layout, r cluster.ShrinkRequest) placement.La
 			removal.Discard = r.Discard || removal.Discard
 		default:
 			*removal = placement.Removal{Since: s.opts.Control.Records.Now().UnixMilli(), Discard: r.Discard}
-			removal.Resizing = s.opts.KeepsOrder() && len(s.opts.Control.Admin(server).OrderedOn([]string{l.Shards[i].Name})) > 0
+			removal.Resizing = len(s.opts.Control.Admin(server).OrderedOn(ctx, []string{l.Shards[i].Name})) > 0
 		}
 	}
 	return l

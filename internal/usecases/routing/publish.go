@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/base/names"
@@ -83,6 +84,26 @@ func (s *Service) Publish(ctx context.Context, c *broker.Caller, exchange string
 	topics := slices.Sorted(maps.Keys(byTopic))
 	panics.Parallel(len(topics), maxParallelTopics, func(i int) { s.sendCopies(ctx, c, topics[i], byTopic[topics[i]]) })
 	return results, nil
+}
+
+// Incomplete returns the error of a publish that has left a message without a copy, or a copy outside its topic. Otherwise it returns nil.
+func Incomplete(results []Published) error {
+	var outcomes []messaging.Outcome
+	withheld := ""
+	for i, one := range results {
+		if len(one.Copies) == 0 {
+			outcomes = append(outcomes, messaging.Outcome{Problem: problem.New(http.StatusUnprocessableEntity, "unrouted",
+				fmt.Sprintf("no binding matches messages[%d], so it is stored nowhere", i), "its routing key is the tag")})
+		}
+		for _, c := range one.Copies {
+			outcomes, withheld = append(outcomes, c.Outcome), cmp.Or(withheld, c.Skipped)
+		}
+	}
+	err := messaging.Incomplete(outcomes, results)
+	if err == nil && withheld != "" {
+		return problem.New(http.StatusConflict, "withheld", withheld, "do not publish it again").WithItems(results)
+	}
+	return err
 }
 
 // PublishJSON is Publish for one message in JSON, which a request of the classic protocol has carried.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func newConfig() *cobra.Command {
@@ -25,6 +26,7 @@ func newConfig() *cobra.Command {
 	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`; the shards of a cluster can differ in permission and retention")
 	sources := cmd.Flags().Bool("sources", false, "with --output json, list name, value and source of each setting")
+	discard := cmd.Flags().Bool("discard", false, "give up the awaited messages that a new retention deletes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		changes := map[string]string{}
 		for _, a := range args {
@@ -47,6 +49,9 @@ func newConfig() *cobra.Command {
 			}
 			if len(changes) == 0 {
 				return showConfig(ctx, cmd, c, brokers, *output, *sources)
+			}
+			if *discard {
+				changes[manage.DiscardKey] = "true"
 			}
 			if *name == "" {
 				err = setOnAll(ctx, server, c, changes)

@@ -16,7 +16,7 @@ func newRebalance() *cobra.Command {
 		Use:   "rebalance",
 		Short: "Spread replicas and leads evenly, and add or remove shards",
 		Long: "Evens out the replicas, leads, traffic and disk use of the nodes, while they serve. It shows its plan first.\n" +
-			"With --shards, topics get more or fewer queues, so messages with the same order key may go to another queue than before.\n" +
+			"With --shards, topics get more or fewer queues, so order keys move to other queues: in steps that keep their order, where a consumer may need it.\n" +
 			"With fewer, or with --remove, shards take no new messages, and are dropped when nothing is left on them. With --yes, consumed messages do not count.",
 		Example: "  metaq cluster rebalance --dry-run\n  metaq cluster rebalance --shards 5 --yes\n  metaq cluster rebalance --remove broker-c",
 		Args:    cli.Args(cobra.NoArgs),
@@ -51,6 +51,9 @@ func newRebalance() *cobra.Command {
 			}
 			if err == nil {
 				cli.DoneLines(cmd, outcome)
+			}
+			if err == nil && !*dryRun && *shards > len(status.Shards) {
+				cli.Done(cmd, "note: a topic whose keys keep their order reaches the new shards in steps; `metaq topic show` names the step")
 			}
 			return err
 		})

@@ -3,6 +3,7 @@ package definitionscmd
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // New returns the command `metaq definitions`.
@@ -107,6 +109,7 @@ func newImport() *cobra.Command {
 			cli.Done(cmd, "dry run, nothing was changed: %d to create, %d to update%s", created, updated, skipped)
 		default:
 			cli.Done(cmd, "%d created, %d updated%s", created, updated, skipped)
+			noteResizes(ctx, c, p.Changes)
 		}
 		return nil
 	})
@@ -114,6 +117,19 @@ func newImport() *cobra.Command {
 	_ = timeout.Value.Set("5m")              // it is a duration
 	timeout.DefValue = timeout.Value.String()
 	return cmd
+}
+
+// noteResizes names the first updated topic whose new queues are not in force yet.
+func noteResizes(ctx context.Context, c cli.Call, changes []definitions.Change) {
+	for _, change := range changes {
+		var t manage.Topic
+		ofQueues := slices.ContainsFunc(change.Details, func(detail string) bool { return strings.Contains(detail, "queues") })
+		if change.Kind == "topic" && change.Action == definitions.Update && ofQueues &&
+			c.Do(ctx, http.MethodGet, cli.Path("topics", change.Name), nil, &t) == nil && t.Resize != nil {
+			cli.Done(c.Cmd, "note: topics such as %s get their queues in steps that keep the order of keys; `metaq topic show` names the step", shownName(change))
+			return
+		}
+	}
 }
 
 func printChanges(c cli.Call, changes []definitions.Change) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/routing"
 	"github.com/metaqio/metaq/internal/usecases/routing/graph"
 )
@@ -104,7 +105,8 @@ func newPublish() *cobra.Command {
 		}
 		var answer manage.Page[routing.Published]
 		exchange := exchangeName(c.Args[0])
-		if err := c.Do(ctx, http.MethodPost, cli.Path("exchanges", exchange, "publish"), map[string]any{"messages": []messaging.Outgoing{m}}, &answer); err != nil {
+		err = c.Do(ctx, http.MethodPost, cli.Path("exchanges", exchange, "publish"), map[string]any{"messages": []messaging.Outgoing{m}}, &answer)
+		if err != nil && !problem.DecodeItems(err, &answer.Items) || len(answer.Items) == 0 {
 			return err
 		}
 		return printPublished(c, exchange, &answer.Items[0])

@@ -23,6 +23,16 @@ const (
 // SpoolGroup is no consumer group. Its dead letters are the spooled messages that their topics have refused, and a resend returns them there.
 const SpoolGroup = "METAQ_SPOOL"
 
+// Abandoned is a name that no group can have. Its letters are the abandoned transactions, and a resumed one counts as resent.
+const Abandoned = "(abandoned)"
+
+func topicOf(group string) string {
+	if group == Abandoned {
+		return message.TopicTransactionStale
+	}
+	return message.DLQTopic(group)
+}
+
 // bindingPrefix begins the name under which a binding has dead letters: the copies that their destination has refused, or that it has withheld.
 const bindingPrefix = "METAQ_BINDING_"
 
@@ -99,7 +109,7 @@ func (l *Ledger) FirstNew(group string) (first []message.QueueOffset) {
 func (l *Ledger) read(group string) (set Set, obsolete []string, _ error) {
 	rows := pageTable.WithPrefix(l.records, group+"/") // before the windows, which then cover all that the pages know
 	for {
-		w, ok := l.store.Window(message.DLQTopic(group), int32(len(set)))
+		w, ok := l.store.Window(topicOf(group), int32(len(set)))
 		if !ok {
 			break
 		}

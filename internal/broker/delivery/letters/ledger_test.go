@@ -144,7 +144,7 @@ func TestOnlyNewLettersAreDismissed(t *testing.T) {
 	r := newRig(t)
 	r.die(3)
 	r.mark(Resent, 0)
-	n, err := r.Dismiss(t.Context(), "G", []Letter{r.letters[0], r.letters[1], r.letters[1], {Offset: 2, Position: 1}, {Offset: 3}, {Queue: 1}})
+	n, err := r.MarkNew(t.Context(), "G", []Letter{r.letters[0], r.letters[1], r.letters[1], {Offset: 2, Position: 1}, {Offset: 3}, {Queue: 1}}, Dismissed)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, n)
 	r.want[1] = Dismissed

@@ -99,35 +99,35 @@ func (u *Update) changes() []records.Change {
 	return changes
 }
 
-// Dismiss sets the listed letters that are new to Dismissed. It returns how many it has changed, also with an error.
-func (l *Ledger) Dismiss(ctx context.Context, group string, list []Letter) (dismissed int64, err error) {
+// MarkNew gives another state to the listed letters that are new. It returns how many it has changed, also with an error.
+func (l *Ledger) MarkNew(ctx context.Context, group string, list []Letter, state State) (marked int64, err error) {
 	for len(list) > 0 && err == nil {
 		var n int64
-		n, list, err = l.dismissSome(ctx, group, list)
-		dismissed += n
+		n, list, err = l.markSome(ctx, group, list, state)
+		marked += n
 	}
-	return dismissed, err
+	return marked, err
 }
 
-// dismissSome dismisses as many letters as fit into an entry.
-func (l *Ledger) dismissSome(ctx context.Context, group string, list []Letter) (dismissed int64, rest []Letter, err error) {
+// markSome marks as many letters as fit into an entry.
+func (l *Ledger) markSome(ctx context.Context, group string, list []Letter, state State) (marked int64, rest []Letter, err error) {
 	u, err := l.Begin(ctx, group)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer u.End()
-	for ; len(list) > 0 && (dismissed == 0 || u.Bytes() < l.store.Shard.MaxBatch()); list = list[1:] {
+	for ; len(list) > 0 && (marked == 0 || u.Bytes() < l.store.Shard.MaxBatch()); list = list[1:] {
 		stored, err := l.Has(u.Set, list[0])
 		if err != nil {
 			return 0, nil, err
 		}
 		if stored && u.StateOf(list[0]) == New {
-			u.Mark(list[0], Dismissed)
-			dismissed++
+			u.Mark(list[0], state)
+			marked++
 		}
 	}
 	if err := u.Commit(ctx, nil); err != nil {
 		return 0, nil, err
 	}
-	return dismissed, list, nil
+	return marked, list, nil
 }

@@ -90,6 +90,7 @@ type coldPop struct {
 	scan             match.Scan
 	topic            []byte
 	split            *clients.Split
+	workers          *workerList
 	by               *popper
 	kind             Kind
 	high             message.QueueOffset
@@ -108,6 +109,8 @@ func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 		return nil, err
 	}
 	by := p.poppers.find(r.Group, r.Topic)
+	q.by = by
+	p.findRivals(&q)
 	by.mu.Lock()
 	defer by.mu.Unlock()
 	for kind := range popKinds {
@@ -128,7 +131,7 @@ func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 			if c.inFlight == 0 {
 				at = p.store.Offsets.Of(r.Group, d.Name).At(id)
 			}
-			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split}
+			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split, workers: q.workers}
 			look.scan = match.Scan{Group: q.group.Name, Queue: from, Filter: q.filter, Rivals: q.rivals}
 			start, err := p.popStart(&q, kind, from, at)
 			if err != nil {
@@ -152,13 +155,14 @@ func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 }
 
 func (a *prefetched) covers(from *queue.Queue, start message.QueueOffset, q *attempt) bool {
-	return a.queue == from && a.begin <= start && (start < a.next || a.stoppedForRival && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
+	return a.queue == from && a.begin <= start && (start < a.next || a.stoppedForRival && start == a.next) && a.split == q.split && a.workers == q.workers &&
+		a.filter == string(q.ExpressionType)+string(q.Expression)
 }
 
 // chooseAhead selects the index entries that match a pop's filter. It may read the disk.
 func (p *Pass) chooseAhead(look *coldPop, r *Request) (*prefetched, error) {
 	start, found := look.scan.Offset, look.found
-	a := &prefetched{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
+	a := &prefetched{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, workers: look.workers, entries: found}
 	if len(found) > 0 {
 		a.next = found[len(found)-1].Offset + 1
 	} else if look.scan.Queue.Sparse() {

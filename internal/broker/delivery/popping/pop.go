@@ -46,6 +46,8 @@ type Request struct {
 	Member string
 	// ByCommand says that one of MetaQ's commands receives.
 	ByCommand bool `cbor:",omitempty"`
+	// Worker says that the consumer has no connection, so the group's other pops leave it its messages for a while.
+	Worker bool `cbor:",omitempty"`
 
 	Client    *clients.Client // set by the broker
 	Exclusive bool            // set by the broker for gRPC: the request is refused while members pull the topic, and follows a FIFO group
@@ -79,6 +81,7 @@ type attempt struct {
 	*Request
 	admitted        admission.AdmittedRead // zero while the request is only prepared
 	split           *clients.Split
+	workers         *workerList
 	rivals          []*filter.Filter
 	stoppedForRival bool // the scan of the current queue has stopped at a message for a rival
 	group           *group.Group
@@ -159,7 +162,6 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if len(r.Expression) > 0 && (string(r.Expression) != "*" || !filter.IsTag(r.ExpressionType)) {
 		q.filter, err = p.clients.ParseFilter(r.ExpressionType, r.Expression)
 	}
-	q.rivals = p.rivals(&q)
 	return q, err
 }
 
@@ -184,6 +186,7 @@ func (p *Pass) Pop(admitted admission.AdmittedRead, r *Request) (*Popped, error)
 		}
 	}
 	q.by = p.poppers.find(r.Group, r.Topic)
+	p.findRivals(&q)
 	return p.pop(&q)
 }
 
@@ -354,7 +357,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		c.next = next
 	}
 	c.inFlight++
-	if q.split != nil { // others may have stopped in front of these
+	if p.hasRivals(q) { // others may have stopped in front of these
 		q.by.waiters.NotifyAll()
 	}
 }

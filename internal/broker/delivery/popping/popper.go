@@ -37,6 +37,8 @@ type popper struct {
 	signals atomic.Uint32    // see signal
 
 	poppedAt, exclusiveAt atomic.Int64 // ms, of the last pop, and of the last one with Exclusive
+	ordered               atomic.Bool  // some pop has asked for order
+	workers               atomic.Pointer[workerList]
 
 	mu       sync.Mutex           // guards the following
 	waiting  map[int32]int32      // so many wait for a queue (-1: for any); nil: nobody does
@@ -63,6 +65,7 @@ type prefetched struct {
 	begin, next     message.QueueOffset // the range of offsets that was read
 	filter          string              // type and expression by which it was chosen
 	split           *clients.Split      // of the group then
+	workers         *workerList         // likewise
 	stoppedForRival bool                // the message at next is left to another member
 	entries         []queue.Entry
 }
@@ -112,6 +115,12 @@ func (s *Service) PopsWaiting(group, topic string, queue int32) int32 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.waiting[max(queue, -1)]
+}
+
+// Pops reports whether a group has lately popped a topic, and whether it has done so in order.
+func (s *Service) Pops(group, topic string) (pops, inOrder bool) {
+	w := s.poppers.look(group, topic)
+	return w != nil, w != nil && w.ordered.Load()
 }
 
 // complete records whether a pop in flight has taken effect. It wakes the pops that have waited for this outcome.
@@ -177,12 +186,12 @@ func (t *poppers) look(group, topic string) *popper {
 }
 
 // tidy drops the poppers that were not used since the last call. A pop that still has one does no harm, because the view checks every pop.
-func (t *poppers) tidy() {
+func (t *poppers) tidy(now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for group, topics := range t.by {
 		for topic, w := range topics {
-			if !w.used.Swap(false) && w.idle() {
+			if !w.used.Swap(false) && w.idle() && len(w.workersAt(now, nil).all()) == 0 {
 				delete(topics, topic)
 				t.count.Add(-1)
 			}

@@ -46,6 +46,9 @@ func (w *popper) inUse(now int64, toldToPull bool) bool {
 // recordUse records a request for inUse, unless it takes no retries. It rarely writes, because the pops of all loops share the cache line.
 func (w *popper) recordUse(r *Request, now int64) {
 	now -= now % 1000
+	if (r.Order || r.ByMessageGroup && !r.WorkQueue) && !w.ordered.Load() {
+		w.ordered.Store(true)
+	}
 	if r.Only == Peek || r.Order {
 		return
 	}

@@ -120,6 +120,7 @@ func (p *Pass) findColdFIFO(r *Request) (work func(context.Context) error, err e
 		return nil, err
 	}
 	q.by, q.got = p.poppers.find(r.Group, r.Topic), &Popped{Time: p.store.Now()}
+	p.findRivals(&q)
 	q.asked = true // the pop has passed the gates, and reading ahead delivers nothing
 	q.by.mu.Lock()
 	defer q.by.mu.Unlock()

@@ -32,17 +32,6 @@ func (q *attempt) filterID() uint32 { return filterID(&q.filter, q.Expression) }
 // selects reports whether the request is known to want the messages that a filter has selected.
 func (q *attempt) selects(id uint32) bool { return q.filter.All() || id == q.filterID() }
 
-// rivalSubscriptions are those of the other members that pop the topic.
-func (p *Pass) rivalSubscriptions(q *attempt) (list []*clients.Subscription) {
-	role := p.clients.Role(q.Client, q.group.Name)
-	for _, g := range role.Split.All() {
-		if g.Name != role.Name && g.Reads(q.Topic) {
-			list = append(list, g.Consumer.Of(q.Topic))
-		}
-	}
-	return list
-}
-
 func (p *Pass) rivalSelects(q *attempt, id uint32) bool {
 	return slices.ContainsFunc(p.rivalSubscriptions(q), func(s *clients.Subscription) bool { return subscriptionID(s) == id })
 }

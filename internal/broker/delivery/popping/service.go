@@ -56,7 +56,7 @@ func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sendin
 }
 
 // Tidy forgets the pairs of group and topic that nobody has popped since the last call.
-func (s *Service) Tidy() { s.poppers.tidy() }
+func (s *Service) Tidy() { s.poppers.tidy(s.store.Now()) }
 
 // Pass serves pops and acknowledgements in a Tx. It never blocks.
 type Pass struct {

@@ -34,6 +34,7 @@ type Request struct {
 	Body         []byte
 	// LargeProperties is set by [Request.AllowLargeProperties].
 	LargeProperties bool `cbor:",omitempty"`
+	Follows         bool `cbor:",omitempty"` // see admission.Load
 
 	// What follows is set by the broker.
 	Caller              *clients.Caller // nil: it sends the message itself
@@ -146,7 +147,7 @@ func (r *Request) Part() admission.Part {
 
 // Load describes the request for admission.
 func (r *Request) Load() admission.Load {
-	return admission.Load{Part: r.Part(), Reply: r.Reply}
+	return admission.Load{Part: r.Part(), Reply: r.Reply, Follows: r.Follows}
 }
 
 func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {

@@ -31,6 +31,9 @@ const (
 // KeptOpen reports whether an operator keeps a group's breaker open.
 func KeptOpen(g *entry.Group) bool { return g.Attributes[AttributeOpen] == "true" }
 
+// Held reports whether an operator keeps all messages from a group.
+func Held(g *entry.Group) bool { return KeptOpen(g) || !g.ConsumeEnable }
+
 func blocksOnTrip(g *entry.Group) bool { return g.Attributes[AttributeMode] == ModeHold }
 
 // Service manages the circuit breakers of one shard. It is safe for concurrent use. The lock order is the shard's state lock, then mu, then

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -41,7 +42,7 @@ func absenceKey(group, topic string) string { return group + "/" + topic }
 
 // attendance says whether a group still consumes a topic.
 type attendance struct {
-	present bool          // a connected member reads the topic
+	present bool          // a connected member reads the topic, or an operator holds the group
 	mark    uint64        // changes with the group's offsets
 	absent  time.Duration // as it is stored
 	lapsed  bool          // the group holds nothing any more
@@ -52,6 +53,9 @@ func (s *Service) attendanceOf(name string, t *Topic) attendance {
 	topic := t.Index.Name
 	group, _, _ := store.SplitMember(name)
 	a, offsets := attendance{present: s.isPresent(name, topic), mark: s.store.PairID(group, topic)}, s.store.Offsets.Named(name, topic)
+	if g := s.store.Groups.Get([]byte(group)); g != nil && breaker.Held(&g.Group) {
+		a.present = true
+	}
 	for id := range int32(len(t.Queues)) {
 		a.mark += uint64(offsets.At(id) - offset.None)
 	}
@@ -128,6 +132,7 @@ func (w *sweeper) sweep(ctx context.Context, passed time.Duration) error {
 		}
 		report.add(w.Service, t)
 	}
+	report.absences = w.known
 	w.report.Store(report.sorted())
 	w.estimates = false
 	for _, key := range slices.Sorted(maps.Keys(stale)) {

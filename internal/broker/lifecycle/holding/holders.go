@@ -109,10 +109,31 @@ func (s *Service) LookAs(index *queue.Topic, policy Policy) *Topic {
 			first = s.src.FirstNewLetters(group)
 		}
 		t.add(holder{kind: sample.HeldAsDeadLetters, name: group}, fromList(first))
+	case !consumed && index.Name == message.TopicTransactionStale && s.src.FirstAbandoned != nil:
+		t.add(holder{kind: sample.HeldUnclaimed}, fromList(s.src.FirstAbandoned()))
 	case !consumed && (t.Keeps || index.Name == message.TopicTransactionStale || index.Name == message.TopicUndelivered):
 		t.add(holder{kind: sample.HeldUnclaimed}, fromList(nil))
 	}
 	return t
+}
+
+// Unclaimed counts the messages of a system topic that no group consumes, whatever the server's retention.
+func (s *Service) Unclaimed(topic string) (messages int64) {
+	s.store.Shard.RLock()
+	index := s.store.Queues.Topic([]byte(topic))
+	s.store.Shard.RUnlock()
+	if index == nil {
+		return 0
+	}
+	t := s.LookAs(index, Policy{Spares: true})
+	for i := range t.holders {
+		for id, q := range t.Queues {
+			if h := &t.holders[i]; h.kind == sample.HeldUnclaimed {
+				messages += int64(q.End - h.from[id])
+			}
+		}
+	}
+	return messages
 }
 
 // addGroups adds the groups that consume a topic, and reports whether any of them holds.

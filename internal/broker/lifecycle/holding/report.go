@@ -13,6 +13,8 @@ import (
 type Report struct {
 	Holders []sample.Holder // those for whom messages wait, the largest first
 	Bytes   int64           // of the awaited messages, each counted once
+
+	absences map[string]absence // newer than the stored ones
 }
 
 // Latest returns the report of the leader's last sweep, which must not be changed. That of a follower is empty.
@@ -58,7 +60,10 @@ func (s *Service) Holders(t *Topic) (list []sample.Holder) {
 			continue
 		}
 		one := sample.Holder{Topic: t.Index.Name, Kind: h.kind, Name: h.name, Absent: h.absent, Lapsed: h.lapsed}
-		one.AbsenceUse = float64(h.absent) / float64(s.store.Config().GroupAbsence)
+		if swept := s.Latest().absences[absenceKey(h.name, t.Index.Name)]; h.kind == sample.HeldByGroup && !h.present && swept.Mark == h.mark {
+			one.Absent = max(one.Absent, swept.duration())
+		}
+		one.AbsenceUse = float64(one.Absent) / float64(s.store.Config().GroupAbsence)
 		for id, q := range t.Queues {
 			one.Messages, one.Bytes = one.Messages+int64(q.End-h.from[id]), one.Bytes+s.Bytes(q.Index, h.from[id], q.End)
 		}

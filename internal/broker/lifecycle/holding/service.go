@@ -26,6 +26,8 @@ type Sources struct {
 	Broadcast func(name, topic string) func(*queue.Queue) message.QueueOffset
 	// FirstNewLetters gives by queue the first of a group's dead letters that is neither sent again nor dismissed.
 	FirstNewLetters func(group string) []message.QueueOffset
+	// FirstAbandoned is the same for the abandoned transactions. It may be nil.
+	FirstAbandoned func() []message.QueueOffset
 	// Routes tells what the control shard has for a topic.
 	Routes func(topic string) Routes
 	// FolderFormat is the data format that the folder has already.

@@ -19,13 +19,26 @@ type Route map[string]int32
 type Resize struct {
 	TopicID uint64  `json:"topicId,string"`
 	Begun   int64   `json:"begun"`           // ms since 1970
-	Routes  []Route `json:"routes"`          // the old one, the hub if it differs from both, and the new one
+	Routes  []Route `json:"routes"`          // the old one, the hubs and the ends that a later change has replaced, and the new one
 	Step    int     `json:"step"`            // the index of the route that is in force
 	Drain   bool    `json:"drain,omitempty"` // after the last step, the queues that are only read are removed when nothing is pending there
 }
 
 // Draining reports whether all steps are taken, and only the removal of the old queues is left.
 func (r *Resize) Draining() bool { return r.Drain && len(r.Routes) == 1 }
+
+// Last returns the route at which the resize ends.
+func (r *Resize) Last() Route { return r.Routes[len(r.Routes)-1] }
+
+// Towards returns the resize with another end. The next step stays, because it may have begun.
+func (r Resize) Towards(to Route, partitions orderkey.Queues) Resize {
+	if maps.Equal(r.Last(), to) {
+		return r
+	}
+	kept := r.Routes[:min(r.Step+2, len(r.Routes))]
+	r.Routes, r.Drain = slices.Concat(kept, Plan(kept[len(kept)-1], to, partitions)[1:]), false
+	return r
+}
 
 // Len is the number of queues.
 func (r Route) Len() (n int32) {

@@ -238,6 +238,26 @@ func TestSegmentsStayForWhatCannotBeCopied(t *testing.T) {
 	}
 }
 
+func TestAShortAbsenceIsKnownAndAHoldIsNone(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.put("T", 1)
+		r.join("G", "T", 0)
+		r.sendSome("T", 3)
+		absent := make(chan time.Duration, 1)
+		time.AfterFunc(2*time.Minute, func() { absent <- r.holding.Measure("T").Holders[0].Absent })
+		r.lead(3 * time.Minute)
+		require.Greater(t, <-absent, time.Minute, "although it is not stored yet")
+
+		held := entry.DefaultGroup("G")
+		held.ConsumeEnable = false
+		r.do(&entry.PutGroup{Group: held})
+		r.configure(func(c *config.Config) { c.GroupAbsence = time.Minute })
+		r.lead(5 * time.Minute)
+		r.passLog()
+		require.Len(t, r.offsets("T"), 3)
+	})
+}
+
 func TestAnAbsentGroupStopsHoldingByRunningTime(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
 		limit := func() { r.configure(func(c *config.Config) { c.GroupAbsence = 10 * time.Minute }) }

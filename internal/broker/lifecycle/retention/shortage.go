@@ -243,13 +243,8 @@ func (s *Service) Holding() sample.Holding {
 		h.Largest = report.Holders[0]
 	}
 	for i := range report.Holders {
-		switch one := &report.Holders[i]; {
-		case one.Absent > 0:
+		if one := &report.Holders[i]; one.Absent > 0 {
 			h.Absent = append(h.Absent, *one)
-		case one.Kind == sample.HeldUnclaimed && one.Topic == message.TopicTransactionStale:
-			h.Abandoned = one.Messages
-		case one.Kind == sample.HeldUnclaimed && one.Topic == message.TopicUndelivered:
-			h.Undelivered = one.Messages
 		}
 	}
 	slices.SortStableFunc(h.Absent, func(a, b sample.Holder) int { return cmp.Compare(b.Absent, a.Absent) })

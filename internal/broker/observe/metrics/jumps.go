@@ -8,7 +8,7 @@ import (
 
 // Why an offset jumps.
 const (
-	JumpDeleted = "retention deleted messages before they were consumed"
+	JumpDeleted = "retention or a purge deleted messages before they were consumed"
 	JumpBeyond  = "a consumer asked for an offset beyond the end of its queue"
 	JumpBack    = "a consumer moved it back"
 	JumpAhead   = "a consumer skipped messages that it was not given"

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -17,11 +18,15 @@ type RefusedTopic struct {
 	Reason string `json:"reason"`
 }
 
-// CheckRefused refuses to create a topic on first use while a refusal of its creation is remembered.
+// CheckRefused refuses to create a topic on first use while a refusal of its creation is remembered, or an application for it is approved.
 func (reg *Registry) CheckRefused(name string) error {
 	reg.store.Shard.RLock()
 	row := reg.store.Records.Table(RefusedTopics).Get([]byte(name))
+	permit := reg.store.Records.Table(admission.TopicPermits).Get([]byte(name))
 	reg.store.Shard.RUnlock()
+	if _, exists := reg.store.CatalogTopic(name); !exists && permit != nil && permit.Value == "true" {
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist: it was deleted, and a send would not give it the approved settings. Apply for it again, or create it", name)
+	}
 	var refused RefusedTopic
 	if row == nil || json.Unmarshal([]byte(row.Value), &refused) != nil || refused.Until <= reg.store.Now() {
 		return nil

@@ -42,7 +42,10 @@ var responseCodes = [...]int32{
 }
 
 // details are the values of protocol.FieldDetail.
-var details = map[refusal.Detail]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
+var details = map[refusal.Detail]string{
+	refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled,
+	refusal.OutOfSequence: protocol.DetailOutOfOrder,
+}
 
 // Outcome converts an error to the refusal that the client gets, and counts the refusal with count.
 func Outcome(count func(error) *refusal.Error, err error) *refusal.Error {

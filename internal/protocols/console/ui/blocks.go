@@ -185,6 +185,12 @@ type Form struct {
 	Fields []Field
 	Submit Link
 	Cancel Link
+	More   string // labels the folded fields
+}
+
+// FoldedFields returns the fields that are hidden at first.
+func (f Form) FoldedFields() []Field {
+	return slices.DeleteFunc(slices.Clone(f.Fields), func(field Field) bool { return !field.Folded })
 }
 
 // Field is an input of a form.
@@ -194,6 +200,7 @@ type Field struct {
 	Hint               string
 	Autocomplete       string
 	Required           bool
+	Folded             bool // it is shown only after a click on Form.More
 	Options            []Option
 	Suggestions        []Option // offered while any text may be typed
 	SuggestURL         string   // the script asks it for suggestions that fit the text, as a JSON list

@@ -51,13 +51,19 @@ func fold(blocks []Block, words *Words) {
 	}
 }
 
-// staysOpen reports whether a block keeps its card expanded: the block is a notice, or a table that the user has just used.
+// staysOpen reports whether a block keeps its card expanded: the block is a notice, has a failure, or is a table that the user has just used.
 func staysOpen(block Block) bool {
 	switch b := block.(type) {
 	case Notice:
 		return true
 	case *Table:
 		return b.Turned
+	case Steps:
+		return slices.ContainsFunc(b, func(s Step) bool { return s.Tone == Bad })
+	case Columns:
+		return slices.ContainsFunc(b, staysOpen)
+	case *Card:
+		return slices.ContainsFunc(b.Blocks, staysOpen)
 	}
 	return false
 }

@@ -17,6 +17,7 @@ type Link struct {
 	Text, URL string
 	Tone      Tone
 	Current   bool   // the link points to the current page
+	Format    string // of the file that the button of a selection downloads
 	Icon      string // a symbol of assets/icons.svg
 }
 

@@ -48,6 +48,8 @@ type Backend interface {
 	Watch() (changed func() bool)
 	// Paused reports whether an operator has paused the delivery to a group.
 	Paused(group string) bool
+	// KeepPositions is called before a pause takes the partitions from some members, so that they go on where they have stood.
+	KeepPositions(ctx context.Context, group string, members []Reader)
 }
 
 // Presence is a member's registration at the shards.

@@ -116,6 +116,8 @@ func (r *rig) Watch() func() bool {
 	return func() bool { return fmt.Sprint(r.shards, r.topics) != before }
 }
 
+func (*rig) KeepPositions(context.Context, string, []Reader) {}
+
 func (r *rig) Paused(string) bool { return r.paused.Load() }
 
 type presence struct{ r *rig }

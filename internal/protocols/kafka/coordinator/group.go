@@ -84,6 +84,7 @@ type Stored struct {
 type member struct {
 	Member
 	presence  Presence
+	joined    time.Time // zero if it has joined an earlier coordinator
 	announced time.Time
 	session   timer
 	joining   chan outcome[Joined] // not nil while it waits for the others
@@ -127,6 +128,7 @@ type group struct {
 	deadline                       timer             // of the rebalance
 	stored                         bool              // the backend has members of it
 	emptied                        bool              // the members have empty assignments, because the group was paused
+	positionsKept                  bool              // for the present pause
 	consumers                      *consumerGroup    // nil unless the members use the consumer protocol
 }
 

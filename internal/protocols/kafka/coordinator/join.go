@@ -232,7 +232,9 @@ func (g *group) replace(old *member, said Member, p Presence) *member {
 			g.leader = said.ID
 		}
 	}
-	return g.add(said, p)
+	added := g.add(said, p)
+	added.joined = time.Now()
+	return added
 }
 
 // rebalance has all members join again, and begins the next generation if they have.

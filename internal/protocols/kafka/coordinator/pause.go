@@ -23,8 +23,25 @@ var standardAssignors = []string{"range", "roundrobin", "sticky", "cooperative-s
 // emptyAssignment has version 0, no topics and no user data.
 var emptyAssignment = make([]byte, 2+4+4)
 
+// Reader is a member that may have positions in its topics.
+type Reader struct {
+	Client
+	Topics []string
+	Age    time.Duration // it has begun no partition earlier
+}
+
+// isPaused has the members' positions kept before it first reports a pause.
 func (g *group) isPaused() bool {
-	return g.protocolType == ConsumerProtocol && g.c.backend.Paused(g.name)
+	paused := g.protocolType == ConsumerProtocol && g.c.backend.Paused(g.name)
+	if paused && !g.positionsKept && len(g.members) > 0 {
+		var readers []Reader
+		for _, m := range g.members {
+			readers = append(readers, Reader{m.Client, g.subscribed(m)(), time.Since(m.joined)})
+		}
+		g.c.backend.KeepPositions(g.c.life, g.name, readers)
+	}
+	g.positionsKept = paused && len(g.members) > 0
+	return paused
 }
 
 // followPause begins a rebalance if the group was paused or resumed since its last assignment.

@@ -38,11 +38,18 @@ async function reload() {
   // The session has ended, or what the page shows is forbidden or deleted: the server has a page that says so.
   if (response.redirected || [403, 404].includes(response.status)) return location.reload();
   if (!response.ok) throw new Error(response.statusText);
-  const fresh = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("blocks");
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (page.title !== document.title) return location.reload(); // the trouble that this page reports is over
+  const fresh = page.getElementById("blocks");
   stale.hidden = true;
   if (busy()) return;
   const focus = [...blocks.querySelectorAll(focusable)].indexOf(document.activeElement);
   blocks.dataset.refresh = fresh.dataset.refresh;
+  const [buttons, freshButtons] = [document, page].map((root) => [...root.querySelectorAll(".heading .actions > a")]);
+  if (String(buttons.map((a) => a.outerHTML)) !== String(freshButtons.map((a) => a.outerHTML))) {
+    for (const button of buttons) button.remove();
+    pause.parentElement.append(...freshButtons);
+  }
   for (const field of blocks.querySelectorAll("form :is(input, select)[id]")) { // keeps what was typed and not submitted
     fresh.querySelector(`#${field.id}`)?.replaceWith(field);
   }
@@ -83,6 +90,7 @@ async function suggest(field) {
 
 // The listeners are on the container, because a reload replaces its content.
 blocks.addEventListener("input", ({ target }) => {
+  if (target.form?.matches(".filters")) blocks.querySelector(".dialog button:not([type])")?.setAttribute("disabled", ""); // its dry run had other values
   if (target.dataset.suggest) {
     suggest(target).catch(() => {}); // the name can still be typed
   } else if (target.matches(".with-calendar [type=datetime-local]")) {
@@ -93,8 +101,10 @@ blocks.addEventListener("input", ({ target }) => {
 });
 // A button for all rows acts on the ticked ones, if there are any.
 document.addEventListener("click", (event) => {
-  const path = event.target.closest("a.button")?.pathname;
-  const twin = [...blocks.querySelectorAll(".selection:has(tbody :checked) [formaction]")].find((button) => new URL(button.formAction).pathname === path);
+  const link = event.target.closest("a.button");
+  const format = new URLSearchParams(link?.search).get("format") ?? "";
+  const twin = [...blocks.querySelectorAll(".selection:has(tbody :checked) [formaction]")]
+    .find((button) => new URL(button.formAction).pathname === link?.pathname && button.value === format);
   if (!twin) return;
   event.preventDefault();
   twin.click();
