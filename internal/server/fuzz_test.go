@@ -151,7 +151,7 @@ func (o operationInput) value(in *fuzzinput.Source, path, field string) any {
 	case "bool":
 		return in.OneIn(3)
 	case "binary":
-		if parent, ok := strings.CutSuffix(path, ".From"); ok && o.kinds[parent+".Addr"] != "" { // that of an identity has no port
+		if parent, ok := strings.CutSuffix(path, ".From"); ok && o.kinds[parent+".Addr"] != "" || strings.HasSuffix(path, ".Client.Host") { // these have no port
 			return netip.MustParseAddr("127.0.0.1")
 		}
 		return netip.MustParseAddrPort("127.0.0.1:1")

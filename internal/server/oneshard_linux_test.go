@@ -81,9 +81,12 @@ func requireChangesForOneShard(t *testing.T, all []*member) {
 	require.Equal(t, map[string]string{"broker-b": "2/6"}, a.queues(t, "Part"))
 	require.NotEqual(t, "0", b.stored(t, "Part"))
 	until(t, func() error {
+		return api.Do(t.Context(), "PATCH", "/settings", map[string]string{"shard-drain-time": "0"}, nil)
+	})
+	until(t, func() error {
 		return api.Do(t.Context(), "PATCH", "/topics/Part", manage.TopicChange{Queues: new(int32(3))}, nil)
 	})
-	require.Equal(t, map[string]string{"broker-b": "3/6"}, a.queues(t, "Part"))
+	all[0].awaitQueues(t, "Part", map[string]string{"broker-b": "3/6"})
 }
 
 // requireToolsSeeTheLeader checks that Java's tools find the broker's address in a message that an earlier leader has stored.

@@ -59,7 +59,7 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 
 	commit("1")
 	refuses(2, "1 messages of topic T are not consumed by group G", "--shards 3` calls the removal off")
-	via.awaitQueues(t, "T", map[string]string{"broker-a": "1/6", "broker-b": "1/6", "broker-c": "1/4"})
+	via.awaitQueues(t, "T", map[string]string{"broker-a": "1/6", "broker-b": "1/6", "broker-c": "0/4"})
 	refused, err := importRig{t: t, via: via, shard: "broker-c"}.send("T")
 	require.NoError(t, err)
 	require.EqualValues(t, protocol.RespServiceNotAvailable, refused.Code)

@@ -97,19 +97,20 @@ func TestOrderedTopicsAreResizedWhenAnyShardIsRemovedOrAdded(t *testing.T) {
 	leave()
 	require.ErrorContains(t, via.call(t, http.MethodPost, "/topics/T/resize", manage.ResizeRequest{Queues: 3}, nil), "is being resized")
 	for _, shard := range []string{"", "broker-c"} {
-		require.ErrorContains(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Shard: shard, Queues: new(int32(3))}, nil), "is being resized")
+		require.ErrorContains(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Shard: shard, Queues: new(int32(1))}, nil), "is being resized")
 	}
 	require.NoError(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Attributes: map[string]string{"retention.time": "1h"}}, nil))
 	via.says(t, "/console/topics/T", "step 1 of 2")
+	require.NoError(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Queues: new(int32(3))}, nil), "the resize ends there")
 	require.NoError(t, via.call(t, http.MethodPatch, "/settings", map[string]string{"shard-drain-time": "0"}, nil))
 	for _, m := range all {
 		m.awaitDropped(t, "broker-b")
 	}
-	via.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "broker-c": "2/6"})
+	via.awaitQueues(t, "T", map[string]string{"broker-a": "3/6", "broker-c": "3/6"})
 	require.Equal(t, port, via.at("broker-c").addr)
 
 	operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 3, false) })
-	via.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "broker-b": "2/6", "broker-c": "2/6"})
+	via.awaitQueues(t, "T", map[string]string{"broker-a": "3/6", "broker-b": "3/6", "broker-c": "3/6"})
 }
 
 func TestAClusterScalesOutOnlyWhenThatIsSwitchedOn(t *testing.T) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { after, before, test } from "node:test";
-import { gallery, run, snapshots, story, type Visitor, world } from "./rig.js";
+import { eventually, gallery, run, snapshots, story, type Visitor, world } from "./rig.js";
 
 story("Kafka groups", "alone", () => {
   const page = "groups/web.analytics";
@@ -75,6 +75,26 @@ story("Kafka transactions", "alone", () => {
     await admin.open(page);
     await admin.awaits(/This group waits for the Kafka transaction of checkout-job-0/);
     assert.deepEqual(await gallery(world, { "kafka-transactions": "transactions", "kafka-waiting": page }), []);
+  });
+
+  test("it refuses a purge, and its producer without a key refuses required authentication", async () => {
+    await admin.open("topics/web.orders/purge");
+    await admin.submit("Purge topic", { "Type the name to confirm": "web.orders" });
+    await admin.sees(/Not possible now .*transaction/);
+    await admin.open("settings/require-authentication/edit");
+    await admin.submit("Change setting", { Value: "true" });
+    await admin.sees(/Not possible now clients /);
+  });
+
+  test("an abort that comes late spares the producer's next transaction", async () => {
+    await admin.open("transactions");
+    await admin.follow("Abort");
+    clients.kill("SIGUSR1");
+    await eventually(async () => assert.equal((await world.api<{ items: object[] }>("GET", "/topics/web.orders/messages")).items.length, 1));
+    await admin.submit("Abort");
+    await admin.sees(/This transaction has ended/);
+    await admin.open("transactions");
+    await admin.awaits(/checkout-job-0 Undecided/);
   });
 
   test("an operator aborts it", async () => {

@@ -20,7 +20,7 @@ story("storage", "last", () => {
     await fillSegment();
     const admin = await world.admin();
     await admin.open("storage");
-    await admin.awaits(/audit-trail admin For ever \S+ MiB – [\d.]+ KiB /);
+    await admin.awaits(/audit-trail \S+ MiB \S+ MiB – [\d.]+ KiB admin For ever /);
 
     renameSync(archive, `${archive}-away`);
     writeFileSync(archive, "");

@@ -54,6 +54,32 @@ func (a *Admin) SpreadOrdered(ctx context.Context, names, added []string) error 
 	})
 }
 
+// ReturnOrdered undoes [Admin.WithdrawOrdered] for shards whose removal is called off. It takes those topics for withdrawn that are still read there,
+// and are written on all their other shards.
+func (a *Admin) ReturnOrdered(ctx context.Context, shards []string) error {
+	for _, shard := range shards {
+		names := a.needingOrder(ctx, func(t *entry.Topic) bool {
+			configs := a.AfterResize(t).Configs(a.allShards())
+			own := configs[shard]
+			if r, exists := a.ResizingOrDraining(t); exists && r.Drain || own.ReadQueues == 0 || own.WriteQueues > 0 {
+				return false
+			}
+			for name, other := range configs {
+				if other.WriteQueues == 0 && !slices.Contains(shards, name) {
+					return false
+				}
+			}
+			own.WriteQueues = own.ReadQueues
+			configs[shard] = own
+			return !hasSeveralWindows(configs)
+		})
+		if err := a.SpreadOrdered(ctx, names, []string{shard}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // OrderedOn names the topics whose resize concerns some shards, and those that need their order and are written there and elsewhere.
 func (a *Admin) OrderedOn(ctx context.Context, shards []string) []string {
 	uses := func(route resizing.Route) bool { return len(withoutShards(route, shards)) < len(route) }

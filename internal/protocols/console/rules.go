@@ -29,7 +29,12 @@ func (v *view) rules() (*ui.Page, error) {
 	t := v.Table("Kind", "Subject", "Severity", "Threshold", "Fires after", "Actions")
 	own := v.ownScope()
 	defaults := slices.DeleteFunc(slices.Clone(list), func(r alarm.Rule) bool { return !r.Default }) // they fill a page, so they come last
-	list = append(slices.DeleteFunc(list, func(r alarm.Rule) bool { return r.Default }), defaults...)
+	list = slices.DeleteFunc(list, func(r alarm.Rule) bool { return r.Default })
+	for _, k := range alarm.Kinds() { // those of groups come first
+		if i := slices.IndexFunc(defaults, func(r alarm.Rule) bool { return r.Kind == k.Kind }); i >= 0 {
+			list = append(list, defaults[i])
+		}
+	}
 	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
 		severity, reset := ui.Cell{Text: v.Named(severities, r.Severity), Tone: alarmTone(&alarm.Alarm{Severity: r.Severity})}, ui.Link{}
 		if r.Disabled {

@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -100,7 +101,11 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 	if err := control.Records.Write(ctx, layouts.Put(layoutKey, l).If(l.Version)); err != nil {
 		return err
 	}
-	return admin.SpreadOrdered(ctx, ordered, added)
+	kept := slices.DeleteFunc(l.Names(), func(name string) bool {
+		was := old.Find(name)
+		return was == nil || !was.Removal.Begun() || l.Find(name).Removal.Begun()
+	})
+	return cmp.Or(admin.SpreadOrdered(ctx, ordered, added), admin.ReturnOrdered(ctx, kept))
 }
 
 // sharingShards names the shards that share topics and groups. A single shard that has a layout only for its sites shares nothing.

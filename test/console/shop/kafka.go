@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,15 +32,27 @@ func slowKafkaGroup(ctx context.Context) {
 	}
 }
 
-// openKafkaTransaction writes to web.orders, and never commits. The group web.billing then waits.
+// openKafkaTransaction writes to web.orders, and does not commit. The group web.billing then waits. At SIGUSR1 it commits, and begins another one.
 func openKafkaTransaction(ctx context.Context) {
 	const topic = "web.orders"
 	seed := kgo.SeedBrokers(os.Args[3])
 	producer := must(kgo.NewClient(seed, kgo.TransactionalID("checkout-job-0"), kgo.TransactionTimeout(time.Hour), kgo.DefaultProduceTopic(topic)))
-	if err := producer.BeginTransaction(); err != nil {
-		panic(err)
+	begin := func() {
+		if err := producer.BeginTransaction(); err != nil {
+			panic(err)
+		}
+		must(producer.ProduceSync(ctx, kgo.StringRecord(`{"order":17}`)).First())
 	}
-	must(producer.ProduceSync(ctx, kgo.StringRecord(`{"order":17}`)).First())
+	next := make(chan os.Signal, 1)
+	signal.Notify(next, syscall.SIGUSR1)
+	begin()
+	go func() {
+		<-next
+		if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+			panic(err)
+		}
+		begin()
+	}()
 	member := must(kgo.NewClient(seed, kgo.ConsumerGroup("web.billing"), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted())))
 	go member.PollFetches(ctx)
 }
