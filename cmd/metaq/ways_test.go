@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -141,9 +142,7 @@ func startWithKafkaPorts(t *testing.T, settings map[string]string) (nodes testcl
 	}
 	for i, n := range nodes {
 		own := map[string]string{"data": folders[i], "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async"}
-		for name, value := range settings {
-			own[name] = value
-		}
+		maps.Copy(own, settings)
 		n.Start(t.Context(), testcluster.Config{Join: nodes, Settings: own, Kafka: true, Configure: func(o *server.Options) { o.Log = slog.New(slog.DiscardHandler) }})
 	}
 	for _, n := range nodes {

@@ -319,7 +319,7 @@ func TestADeadLetterOfAKeepingTopicStaysUntilItIsDismissed(t *testing.T) {
 	letter := c.await(dead, 0, 0)
 	r.dropLog(c)
 	require.Len(t, c.read(dead, 0, 0), 2)
-	_, err := r.admin().Letters().Dismiss(t.Context(), "G", []letters.Letter{letters.LetterOf(&letter)})
+	_, err := r.admin().Letters().MarkNew(t.Context(), "G", []letters.Letter{letters.LetterOf(&letter)}, letters.Dismissed)
 	require.NoError(t, err)
 	eventually(t, func() bool { return r.low(dead, 0) == 1 }, "the dismissed letter goes")
 }
