@@ -71,7 +71,7 @@ func TestLagHasWhatIsInFlightAndItsAge(t *testing.T) {
 	sent := r.fill(6)
 	got := r.receive("queue=0&max=3&invisible=9h")
 	r.ack(got[0], got[2])
-	require.Equal(t, browse.TrackNotYet, items[browse.Consumption](r, "GET /messages/"+at(sent[1].Ref)+"/groups")[0].State, "a worker has just asked")
+	require.Equal(t, "not-yet", items[browse.Consumption](r, "GET /messages/"+at(sent[1].Ref)+"/groups")[0].State, "a worker has just asked")
 	r.pass(time.Hour)
 	g := ask[manage.Group](r, "GET /groups/G", "")
 	require.Equal(t, []int64{4, 1, 1, 1, 3}, []int64{g.Lag, g.Queues[0].Lag, g.Queues[0].InFlight, g.Queues[0].Oldest, g.Queues[1].Lag})
