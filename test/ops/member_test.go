@@ -32,7 +32,9 @@ const (
 
 // Messages that a member has trouble with, by their number.
 func failsTwice(n int) bool  { return n%31 == 7 }
-func failsAlways(n int) bool { return n%97 == 13 }
+func failsAlways(n int) bool { return n%97 == firstPoison }
+
+const firstPoison = 13
 
 type member struct {
 	id, ready string

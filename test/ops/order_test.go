@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -140,6 +141,13 @@ func (s *sink) caughtUp() bool {
 		}
 	}
 	return true
+}
+
+// hasSentPoison reports whether some key has had a message that always fails. On a busy machine that takes longer than the spell.
+func (s *sink) hasSentPoison() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Max(s.sent[:]) >= firstPoison
 }
 
 // memberProcess is a running member.
@@ -284,7 +292,7 @@ func TestOrderHoldsWhateverHappensToConsumers(t *testing.T) {
 	for i := range d.members {
 		d.begin(i)
 	}
-	for end := time.Now().Add(duration); time.Now().Before(end); {
+	for end := time.Now().Add(duration); time.Now().Before(end) || !s.hasSentPoison(); {
 		pause(ctx, 100*time.Millisecond+time.Duration(d.rng.IntN(700))*time.Millisecond)
 		d.step()
 	}
