@@ -167,7 +167,8 @@ final class Relay {
                 failures.increment();
             }
             if (entry.problem != null && entry.refused()) {
-                LOG.error("row {} of the outbox will never be accepted, and is set aside; the later rows of its key wait: {}", entry.seq, entry.problem.getMessage());
+                LOG.error("row {} of the outbox will never be accepted, and is set aside; the later rows of its key wait: {}",
+                    entry.seq, entry.problem.getMessage());
             } else if (entry.problem != null && entry.attempts == 0 && !logged) {
                 LOG.warn("row {} of the outbox cannot be sent yet: {}", entry.seq, entry.problem.toString());
                 logged = true;
