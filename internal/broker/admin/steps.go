@@ -66,7 +66,7 @@ func (a *Admin) orderNeedsOf(ctx context.Context, only string, edits ...NamedEdi
 
 func sameWriteQueues(x, y entry.Topic) bool { return x.WriteQueues == y.WriteQueues }
 
-// planSteps has a change keep the order of keys: the topic keeps its write queues for now, and a resize leads to the new ones. A resize that is under
+// planSteps has a change keep the order of keys: the stored topic keeps its write queues, and a resize leads to the new ones. A resize that is under
 // way gets them as its new end. REQUIRES: Registry.Changing.
 func (a *Admin) planSteps(c *topicChange, need OrderNeed) error {
 	if c.old == nil {
