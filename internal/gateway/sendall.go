@@ -118,6 +118,12 @@ func (s *Session) sendInOrder(ctx context.Context, messages []*Outgoing) {
 			failed.add(m)
 		}
 		messages = messages[count:]
+		if err := batch[0].Err; refusal.LacksSpace(err) { // its sender repeats it, and space may return before the next one
+			for _, m := range messages {
+				m.Err = cmp.Or(m.Err, err)
+			}
+			return
+		}
 	}
 }
 

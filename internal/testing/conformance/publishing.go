@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
 )
 
@@ -81,6 +82,13 @@ func (s gatewaySuite) TestAFailedMessageStopsOnlyItsOrderKey(t *testing.T) {
 	require.NotEmpty(t, list[4].Sent.Handle, "a delayed message is not merged")
 	require.EqualValues(t, 3, list[6].Sent.Offset)
 	require.Equal(t, []string{"a1", "b1", "b2", "b3"}, bodies(c.read("T", 0, 0)))
+
+	// A lack of space stops all later messages of the queue, even if it is over by their turn.
+	list = []*gateway.Outgoing{outgoing("refused", "", "TIMER_DELAY_SEC\x013600\x02"), outgoing("next", "", "")}
+	list[0].Err = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoSpace}
+	r.followerSession().SendAll(t.Context(), list)
+	require.Same(t, list[0].Err, list[1].Err)
+	require.Len(t, c.read("T", 0, 0), 4)
 }
 
 func (s gatewaySuite) TestPushesFollowTheCredit(t *testing.T) {

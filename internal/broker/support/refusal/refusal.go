@@ -119,6 +119,9 @@ func OutcomeUnknown(err error) bool {
 	return err != nil && (Of(err).Detail == Stopping || Of(err).Detail == Unanswered)
 }
 
+// LacksSpace reports whether an error is a refusal because the disk, or a share of it, is full.
+func LacksSpace(err error) bool { return err != nil && Of(err).Detail == NoSpace }
+
 func (e *Error) Error() string { return e.Text }
 
 func New(r Reason, format string, args ...any) error {
