@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/client/internal/namespace"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // Options configures a Client. Zero values select the defaults.
@@ -28,12 +29,14 @@ type Options struct {
 	// Dial opens the connections. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// AccessKey and SecretKey sign all requests, for servers with access control.
-	// [Client.Timers] and [Client.Transactions] use HTTP, which sends the secret key itself, so set TLS for those calls.
 	AccessKey, SecretKey string
 	// EnforceKey makes a MetaQ server check the permissions of AccessKey, even if the server also accepts anonymous requests.
 	EnforceKey bool
-	// Token is a MetaQ session token or API token, used instead of an access key.
+	// Token is a MetaQ session token or API token, used instead of an access key. Without TLS it is sent only to loopback.
 	Token string
+	// AllowPlainSecrets sends Token to any address without TLS, so that everybody on the way can read it. [Client.Timers] and
+	// [Client.Transactions] then also send SecretKey itself, which MetaQ 1.0 needs.
+	AllowPlainSecrets bool
 	// Namespace is an optional prefix that is added to topic and group names in requests, and removed in results. Lists omit names outside
 	// the namespace, except for system topics and groups. The total counts that Timers and Transactions return include all namespaces.
 	Namespace string
@@ -41,6 +44,8 @@ type Options struct {
 	// to one shard also affects other shards.
 	Note func(text string)
 }
+
+func (o *Options) exposesSecrets() bool { return o.TLS == nil && !o.AllowPlainSecrets }
 
 // Client administers the brokers of a cluster. It is safe for concurrent use.
 type Client struct {
@@ -63,6 +68,9 @@ type Client struct {
 func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = 5 * time.Second
+	}
+	if o.Token != "" && o.exposesSecrets() {
+		o.Dial = secrecy.OnlyLoopback(o.Dial)
 	}
 	c := &Client{o: o, creds: protocol.Credentials{AccessKey: o.AccessKey, SecretKey: o.SecretKey, SecurityToken: o.Token}, conns: map[string]*remoting.Client{}}
 	switch {

@@ -11,6 +11,7 @@ import (
 	"net/url"
 
 	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // httpGet fetches the URL path what from a broker's port over HTTP, and decodes the JSON response. It is used for the lists of delayed
@@ -61,9 +62,8 @@ func (c *Client) httpGetOnce(ctx context.Context, b Broker, what string, query u
 	return nil
 }
 
-// doHTTPWithCredentials sends an HTTP request with the client's token or access key. Basic authentication reveals the secret key, so the
-// request is first sent without the key. It is repeated with the key if the server responds with 401 or 403, or if Options.EnforceKey is
-// set.
+// doHTTPWithCredentials sends an HTTP request with the client's token or access key. HTTP applies the rules of a key in every mode, so
+// the key is added only if the server responds with 401 or 403, or if Options.EnforceKey is set.
 func (c *Client) doHTTPWithCredentials(client *http.Client, r *http.Request) (*http.Response, error) {
 	if c.o.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.o.Token)
@@ -75,7 +75,11 @@ func (c *Client) doHTTPWithCredentials(client *http.Client, r *http.Request) (*h
 	}
 	answer.Body.Close()
 	r = r.Clone(r.Context())
-	r.SetBasicAuth(key.AccessKey, key.SecretKey)
+	if c.o.exposesSecrets() {
+		secrecy.Sign(r, nil, key.AccessKey, key.SecretKey)
+	} else {
+		r.SetBasicAuth(key.AccessKey, key.SecretKey)
+	}
 	return client.Do(r)
 }
 

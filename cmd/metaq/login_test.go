@@ -80,9 +80,10 @@ func TestASavedLoginCountsForEveryCommand(t *testing.T) {
 	} {
 		fails(t, "needs the role "+role, "", line)
 	}
-	for _, line := range []string{"topic list", "timer list", "txn list", "cluster show", "message tail --topic T --from earliest --count 1"} {
+	for _, line := range []string{"topic list", "timer list", "txn list", "cluster show"} {
 		succeeds(t, "", line)
 	}
+	fails(t, "guest may not see the bodies", "", "message tail --topic T --from earliest --count 1")
 	require.Contains(t, succeeds(t, "", "cluster status"), "a single server")
 	succeeds(t, "", "group create G --context admin")
 	require.Regexp(t, `admin +false +\S+ +true +admin +session.*\nguest +true`, succeeds(t, "", "context list"))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/guess"
+	"github.com/metaqio/metaq/internal/base/disk"
 )
 
 // Exit codes. Scripts rely on them.
@@ -20,6 +21,7 @@ const (
 )
 
 func main() {
+	disk.MakeNewFilesPrivate()
 	cli.ExitOnSignal(os.Stderr)
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -53,7 +53,7 @@ func referenceRows(top *cobra.Command) (rows []string) {
 
 // ownFlags lists a command's flags, without those that the page explains once for all commands.
 func ownFlags(c *cobra.Command) (names []string) {
-	common := strings.Fields("server timeout output tls tls-ca tls-insecure tls-cert tls-key context token-file access-key secret-key-file")
+	common := strings.Fields("server timeout output tls tls-ca tls-insecure tls-cert tls-key allow-plain-secrets context token-file access-key secret-key-file")
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !slices.Contains(common, f.Name) {
 			names = append(names, "`--"+f.Name+"`")

@@ -21,7 +21,9 @@ func TestDoctorNamesSecretsThatOthersCanRead(t *testing.T) {
 		"secret": strings.Repeat("s", 32), "key": "k", "logins": "{}", "plain.yaml": "max-pull-messages: 32",
 		"broker.conf": `initAuthenticationUser={"username":"root","password":"a long enough secret"}`,
 	}
-	require.NoError(t, os.Mkdir(path("data"), 0o700))
+	for _, part := range []string{"log", "views"} {
+		require.NoError(t, os.MkdirAll(path("data/broker-a/"+part), 0o700))
+	}
 	for name, content := range files {
 		require.NoError(t, os.WriteFile(path(name), []byte(content), 0o600))
 	}
@@ -29,7 +31,8 @@ func TestDoctorNamesSecretsThatOthersCanRead(t *testing.T) {
 		for name := range files {
 			require.NoError(t, os.Chmod(path(name), mode))
 		}
-		require.NoError(t, os.Chmod(path("data"), mode|0o100))
+		require.NoError(t, os.Chmod(path("data"), mode|0o100|mode>>2&0o011))
+		require.NoError(t, os.Chmod(path("data/broker-a"), mode|0o100))
 		_, found := diagnose(t, path("data"), "--config", path("broker.conf"), "--config", path("plain.yaml"), "--cluster-secret-file", path("secret"),
 			"--set", "tls-key-file="+path("key"), "--set", "tls-cert-file="+path("plain.yaml"))
 		require.Equal(t, doctor.OK, found["configuration settings"].State, found)
@@ -46,7 +49,7 @@ func TestDoctorNamesSecretsThatOthersCanRead(t *testing.T) {
 		require.Equal(t, map[string]string{"login file": "chmod go-rwx logins"}, exposed(0o640))
 		require.Equal(t, map[string]string{
 			"login file": "chmod go-rwx logins", "cluster-secret-file": "chmod o-rwx secret", "tls-key-file": "chmod o-rwx key",
-			"file with a secret": "chmod o-rwx broker.conf", "data folder": "chmod o-rwx data",
+			"file with a secret": "chmod o-rwx broker.conf", "data folder": "chmod o-rwx data/broker-a",
 		}, exposed(0o644))
 	}
 }

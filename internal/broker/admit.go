@@ -110,6 +110,16 @@ func (b *Broker) Authenticated(id *Identity) (yes bool) {
 // AuthenticateSecret authenticates a new caller by an access key and its secret.
 func (b *Broker) AuthenticateSecret(c *Caller, accessKey, secret string) error {
 	user, key := b.KeyWith(accessKey, secret)
+	return b.authenticateKey(c, user, key)
+}
+
+// AuthenticateSignature authenticates a new caller by an access key and its signature of a text.
+func (b *Broker) AuthenticateSignature(c *Caller, accessKey string, text, signature []byte) error {
+	user, key := b.KeyThatSigned(accessKey, text, signature)
+	return b.authenticateKey(c, user, key)
+}
+
+func (b *Broker) authenticateKey(c *Caller, user, key string) error {
 	if key == "" {
 		b.store.Denials.AddWrongKey(&c.Identity, user)
 		return &refusal.Error{Reason: refusal.Unauthenticated, Text: admission.WrongKey}
@@ -151,6 +161,9 @@ func (b *Broker) AdmitBodies(c *Caller, topic string) (err error) {
 	b.store.WithAdmission(func(s *admission.State) { err = admission.CheckBodies(s, &c.Identity, []byte(topic)) })
 	return err
 }
+
+// RestrictsBodies reports whether a look at a body needs a right, and is audited.
+func (b *Broker) RestrictsBodies() bool { return b.store.RestrictsBodies() }
 
 // auditRead returns the blocking work that records in the audit trail that a tool reads the messages of a topic.
 func (b *Broker) auditRead(c *Caller, topic []byte) Rest {

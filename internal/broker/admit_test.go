@@ -62,6 +62,7 @@ var notAdmitted = map[string]string{
 	"Broker.AdmitBodies":             "it only adds to the admission of a look, and only with restrict-bodies",
 	"Broker.Disconnect":              "it reports a closed connection",
 	"Broker.AuthenticateSecret":      "it finds out who the caller is",
+	"Broker.AuthenticateSignature":   "it finds out who the caller is",
 	"Broker.Permits":                 "it is Admit without an error",
 	"Broker.AuthenticateCertificate": "it finds out who the caller is",
 	"Broker.Admin":                   "the use case or the rule of the request code that calls it has asked",
@@ -173,7 +174,7 @@ func TestOnlyAnOperatorsRecallIsAudited(t *testing.T) {
 	require.ErrorContains(t, err, "this needs the role operator")
 	_, err = b.RecallAsOperator(t.Context(), user(Operator), delayed())
 	require.NoError(t, err)
-	events, _ := b.Audit.List(audit.Query{Kind: "timer"})
+	events, _, _ := b.Audit.List(audit.Query{Kind: "timer"})
 	require.Len(t, events, 1)
 	require.Equal(t, "operator", events[0].User)
 }

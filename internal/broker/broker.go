@@ -293,6 +293,7 @@ func (b *Broker) assemble(o *Options) {
 	})
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
+	find.Waits, st.OutlivesItsMessage = b.waits, find.OutlivesItsMessage
 	b.Branches = branches.New(branches.Sources{
 		Store: st, Sending: b.sending, Popping: b.popping, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
 		Keys: func(topic string) branches.Keys { return b.control().keysOf(topic) },
@@ -312,6 +313,18 @@ func (b *Broker) assemble(o *Options) {
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Letters: b.letters, Windows: b.windows, Audit: b.Audit,
 		Branches: b.Branches, Records: b.Records, Archive: b.Archive, Missed: b.Missed,
 	}
+}
+
+// waits implements [search.Service.Waits].
+func (b *Broker) waits(r *message.Record) (bool, error) {
+	if string(r.Topic) != message.TopicHalf {
+		pending, err := b.delays.Timer(r.Position)
+		return len(pending.Timers) > 0, err
+	}
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	_, open := b.txns.Get(r.Position)
+	return open, nil
 }
 
 // folded runs after log entries were applied to the views, on the goroutine that is appending to the log.

@@ -49,8 +49,8 @@ var accessSettings = []Setting{
 		Help:    "With `false`, every valid key may do all that a rule could allow. As in RocketMQ, that is the default if only `authenticationEnabled` is set.",
 		binding: toggle(func(s *Settings) *bool { return &s.EnforceRules }),
 	}, {
-		Name: "restrict-bodies", Group: "Access", Default: "false", Reloadable: true,
-		Help:    "With `true`, people and keys [see a body and user properties](access.md#who-sees-bodies) only with the right to subscribe, or as the topic's owner. Each look is audited.",
+		Name: "restrict-bodies", Group: "Access", Default: "true", Reloadable: true,
+		Help:    "Once there are users, [seeing a body](access.md#who-sees-bodies) needs the right to subscribe, and is audited.",
 		binding: toggle(func(s *Settings) *bool { return &s.RestrictBodies }),
 	}, {
 		Name: initialUser, Group: "Access", Unit: "`{\"username\":\"…\",\"password\":\"…\"}`", RocketMQ: []string{"initAuthenticationUser"},

@@ -69,6 +69,7 @@ func openData(fsys vfs.FS, dir string) (_ *DataDir, err error) {
 	if err != nil {
 		return nil, err
 	}
+	closeShards(abs)
 	d := &DataDir{Path: abs, fs: fsys, lock: lock}
 	defer func() {
 		if err != nil {
@@ -79,6 +80,28 @@ func openData(fsys vfs.FS, dir string) (_ *DataDir, err error) {
 		d.Node, err = newNode(fsys, abs)
 	}
 	return d, err
+}
+
+// closeShards takes the permissions of other accounts from the folders of shards, which release 1.0 has left open. The data folder itself may
+// serve other purposes, and stays as it is. `metaq doctor` names what this cannot change.
+func closeShards(dir string) {
+	for _, shard := range ShardFolders(dir) {
+		if info, err := os.Stat(shard); err == nil && info.Mode()&0o007 != 0 {
+			_ = os.Chmod(shard, info.Mode()&^0o007)
+		}
+	}
+}
+
+// ShardFolders lists the folders of a data folder that have a log and views.
+func ShardFolders(dir string) (shards []string) {
+	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none
+	for _, e := range entries {
+		_, noLog := os.Stat(filepath.Join(dir, e.Name(), "log"))
+		if _, noViews := os.Stat(filepath.Join(dir, e.Name(), "views")); noLog == nil && noViews == nil {
+			shards = append(shards, filepath.Join(dir, e.Name()))
+		}
+	}
+	return shards
 }
 
 // Close releases the folder for other processes. It may be called twice.

@@ -17,7 +17,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 	hyphenated := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
 	withDefault := regexp.MustCompile("`([a-z-]+)`\\s\\(default\\s`([^`]*)`\\)")
 	otherWords := []string{
-		"unique-key", "partly-stored", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
+		"audit-reads", "audit-routine", "routing-keys", "unique-key", "partly-stored", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
 		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-amqp", "spring-boot-starter-rabbitmq",

@@ -150,11 +150,13 @@ type Settings struct {
 	DegradationWaitHigh    time.Duration
 
 	// Operation.
-	LogLevel       slog.Level
-	MetricsMaxLags int
-	HTTPHosts      string
-	MaxAuditEvents int
-	Profiling      bool
+	LogLevel              slog.Level
+	MetricsMaxLags        int
+	HTTPHosts             string
+	MaxAuditEvents        int
+	AuditTime             time.Duration
+	AuditFile, AuditTopic string
+	Profiling             bool
 
 	Monitoring
 	TLS

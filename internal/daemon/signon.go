@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
@@ -18,6 +19,7 @@ type SignOn struct {
 	OIDCIssuer, OIDCClientID, OIDCClientSecretFile string
 	OIDCScopes                                     []string
 	OIDCNameClaim, OIDCGroupsClaim                 string
+	OIDCCredentialTime                             time.Duration
 	OIDCRoles                                      map[string]string // by group
 }
 
@@ -49,6 +51,10 @@ var signOnSettings = []Setting{
 		Name: "oidc-name-claim", Group: signOnGroup, Default: "preferred_username",
 		Help:    "Claim that becomes the user's name. Choose one that people cannot change themselves.",
 		binding: text(func(s *Settings) *string { return &s.OIDCNameClaim }),
+	}, {
+		Name: "oidc-credential-time", Group: signOnGroup, Default: "720h",
+		Help:    "A person's keys and tokens end this long after the last sign-in.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.OIDCCredentialTime }, time.Hour, 365*24*time.Hour),
 	}, {
 		Name: "oidc-scopes", Group: signOnGroup, Default: "profile,email",
 		Help: "Scopes to ask for besides `openid`. Some providers send groups only with the scope `groups`.",

@@ -435,8 +435,20 @@ var Table = slices.Concat([]Setting{
 		binding: optionalText(func(s *Settings) *string { return &s.HTTPHosts }),
 	}, {
 		Name: "max-audit-events", Group: "Operation", Default: "20000", Reloadable: true,
-		Help:    "How many changes each shard's [audit trail](access.md#audit-trail) keeps. They are held in memory too.",
+		Help:    "How many reads, and routine events, each shard's [audit trail](access.md#audit-trail) keeps.",
 		binding: integer(func(s *Settings) *int { return &s.MaxAuditEvents }, 100, 1_000_000),
+	}, {
+		Name: "audit-time", Group: "Operation", Default: "8760h", Reloadable: true,
+		Help:    "How long the audit trail keeps events.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.AuditTime }, time.Hour, 100*365*24*time.Hour),
+	}, {
+		Name: "audit-file", Group: "Operation",
+		Help:    "File that gets this node's audit events too.",
+		binding: optionalText(func(s *Settings) *string { return &s.AuditFile }),
+	}, {
+		Name: "audit-topic", Group: "Operation",
+		Help:    "Topic that gets the audit events too.",
+		binding: optionalText(func(s *Settings) *string { return &s.AuditTopic }),
 	}, {
 		Name: "profiling", Group: "Operation", Default: "false", Reloadable: true,
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",

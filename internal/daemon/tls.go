@@ -18,6 +18,7 @@ type TLS struct {
 	TLSCertFile, TLSKeyFile string
 	TLSSelfSigned           string // auto, true or false
 	TLSClientCAFile         string
+	AllowPlainSecrets       bool
 	ClusterTLSMode          TLSMode // between nodes
 }
 
@@ -26,6 +27,10 @@ var tlsSettings = []Setting{
 		Name: "tls-mode", Group: "TLS", Default: "permissive", Unit: "`disabled`, `permissive` or `enforcing`", RocketMQ: []string{"tls.server.mode"},
 		Help:    "Whether clients may use [TLS](security.md#tls) on all ports, if there is a certificate, or must.",
 		binding: choice(func(s *Settings) *TLSMode { return &s.TLSMode }, TLSDisabled, TLSPermissive, TLSEnforcing),
+	}, {
+		Name: "allow-plain-secrets", Group: "TLS", Default: "true",
+		Help:    "With `false`, passwords and tokens from beyond loopback [need TLS](security.md#clients). Signatures pass.",
+		binding: toggle(func(s *Settings) *bool { return &s.AllowPlainSecrets }),
 	}, {
 		Name: "tls-cert-file", Group: "TLS", RocketMQ: []string{"tls.server.certPath", "tlsCertPath"},
 		Help:    "PEM file with the server's certificate, followed by its chain. It may be replaced while the server runs.",

@@ -22,6 +22,9 @@ func (c Catalog) Config() *broker.Config { return c.control.Config() }
 // Controlled reports whether new topics and groups need approval.
 func (c Catalog) Controlled() bool { return c.control.Controlled() }
 
+// Secured reports whether there are users.
+func (c Catalog) Secured() bool { return c.control.Secured() }
+
 // Topic finds a topic of any shard.
 func (c Catalog) Topic(name string) (entry.Topic, bool) { return c.control.CatalogTopic(name) }
 

@@ -28,6 +28,6 @@ func (n *Server) openAMQP(l *frontend.Listener) frontend.Server {
 }
 
 func (n *Server) openSTOMP(l *frontend.Listener) frontend.Server {
-	hosts := func() []string { return n.apiConfig(n.settings().Settings).Hosts }
-	return stomp.New(stomp.Options{Listener: l, Queues: n.queues, Version: n.opts.Version, PageHosts: hosts})
+	site := func() frontend.Site { return listedSite(n.settings().Settings) }
+	return stomp.New(stomp.Options{Listener: l, Queues: n.queues, Version: n.opts.Version, Site: site})
 }

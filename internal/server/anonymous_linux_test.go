@@ -151,7 +151,7 @@ func requireKeysOverHTTP(t *testing.T, root *apiclient.Client) {
 	require.NoError(t, root.Do(t.Context(), "POST", "/users/shop/rules", json.RawMessage(`{"rules":[{"resource":"Topic:orders","actions":["Pub"]}]}`), nil))
 	require.NoError(t, root.Do(t.Context(), "POST", "/topics", map[string]string{"name": "orders"}, nil))
 	send := func(user, secret, topic string) error {
-		return (&apiclient.Client{Address: root.Address, AccessKey: user, SecretKey: secret}).Do(t.Context(), "POST", "/topics/"+topic+"/messages", "x", nil)
+		return (&apiclient.Client{Address: root.Address, AccessKey: user, SecretKey: secret, AllowPlainSecrets: true}).Do(t.Context(), "POST", "/topics/"+topic+"/messages", "x", nil)
 	}
 	require.NoError(t, send("shop", key.Secret, "orders"))
 	require.ErrorContains(t, send("shop", key.Secret, "other"), "has no permission")

@@ -21,7 +21,7 @@ func (n *Server) openConsole(messages *messaging.Service, limits *limiting.Servi
 		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
 		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Limits: limits, Backups: n.backups, Samples: &n.samples, History: past,
 		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred,
-		Imports: n.importService, Topology: n.topology, Routing: n.routing, Queues: n.queues,
+		Checklist: n.checklist, Imports: n.importService, Topology: n.topology, Routing: n.routing, Queues: n.queues,
 		Cluster: n.broker.Config().Cluster, Version: n.opts.Version, Now: n.opts.Now, Log: daemon.Throttle(n.log, refusedEvery),
 		Settings: n.consoleSettings, Spool: n.spool, SignOn: n.signOn, ExternalURL: strings.TrimRight(n.opts.Settings.ExternalURL, "/"),
 	}

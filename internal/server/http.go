@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
@@ -29,13 +30,15 @@ func (n *Server) openHTTP() {
 		KafkaTransactions: n.kafkaTransactions, Bindings: n.forwarder.Figures, Capacities: n.capacities,
 		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
 		Protocols: n.frontends.stats, Spool: n.spool.Sample, Repairs: n.repairsOf, Takeover: n.lastTakeover,
-		History: func() (diskBytes, errors int64) { return n.history.DiskBytes(), n.history.Errors.Load() },
-		Version: n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
+		LostAuditCopies: n.auditCopies.Lost.Load,
+		History:         func() (diskBytes, errors int64) { return n.history.DiskBytes(), n.history.Errors.Load() },
+		Version:         n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
 	})
 	n.http = httpserver.New(httpserver.Options{
 		Broker: n.broker, Metrics: n.metrics, Version: n.opts.Version, Address: address, Config: httpConfig(n.opts.Settings), Log: log,
 		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
 		Listener: n.frontends.listeners[admission.HTTP], API: n.api.ServeHTTP, Console: n.api.HasConsole(), Identify: n.api.Identify, Proxies: n.opts.Settings.TrustedProxies,
+		Site: func() frontend.Site { return siteOf(n.settings().Settings) },
 	})
 }
 

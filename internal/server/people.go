@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"regexp"
@@ -20,6 +21,10 @@ import (
 // openPeople creates the services for users and for applications.
 func (n *Server) openPeople() {
 	o := access.Options{Settle: n.Settle, Spread: func(ctx context.Context) { n.host.Spread(ctx) }, Log: daemon.Throttle(n.log, refusedEvery)}
+	o.SignOnTime = n.opts.Settings.OIDCCredentialTime
+	o.Release = func(ctx context.Context, c *broker.Caller, user string) error {
+		return errors.Join(n.approval.Release(ctx, c, user), n.alarms.ReleaseReceiversOf(ctx, user))
+	}
 	if n.data != nil {
 		o.Folder = n.data.Path
 	}

@@ -105,7 +105,7 @@ func TestClassicChangesAreAuditedWithBeforeAndAfter(t *testing.T) {
 	audits := func(want string, code int32, body string, fields ...string) {
 		t.Helper()
 		afar.does(t, code, body, fields...)
-		list, _ := m.broker.Audit.List(audit.Query{})
+		list, _, _ := m.broker.Audit.List(audit.Query{})
 		e := list[0]
 		require.Regexp(t, "^192.0.2.7:4711 remoting "+want+"$", strings.Join([]string{e.Address, e.Protocol, e.Action, e.Kind, e.Name, e.Before + "→" + e.After}, " "))
 	}
@@ -140,7 +140,7 @@ func TestCommandsWithTheClusterSecretAreAudited(t *testing.T) {
 	noted := func(action string) (events []string) {
 		seen := map[string]bool{}
 		for _, m := range all {
-			list, _ := m.broker.Audit.List(audit.Query{Kind: "node"})
+			list, _, _ := m.broker.Audit.List(audit.Query{Kind: "node"})
 			for _, e := range list {
 				if e.Action == action && !seen[e.ID] {
 					seen[e.ID] = true

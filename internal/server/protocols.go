@@ -65,7 +65,7 @@ type frontends struct {
 func (n *Server) openProtocols(g *gateway.Gateway) {
 	o := frontend.Options{
 		Gateway: g, Failures: &n.frontends.failures, RequireTLS: n.requiresTLS(), IdleTimeout: n.opts.Settings.IdleTimeout,
-		Endpoints: n.endpoints, Log: daemon.Throttle(n.log, refusedEvery),
+		Endpoints: n.endpoints, Log: daemon.Throttle(n.log, refusedEvery), RefusePlainSecrets: !n.opts.Settings.AllowPlainSecrets,
 	}
 	n.frontends.listeners = map[string]*frontend.Listener{}
 	for _, p := range n.protocols() {

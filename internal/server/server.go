@@ -331,7 +331,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 func (n *Server) classicOptions(shard string) classic.Options {
 	o := classic.Options{NameServer: nameServerAdapter{n.names}, Failures: &n.frontends.failures, Log: n.log}
 	o.Admin.SetOnShard, o.Admin.Started, o.Admin.Publish = n.setOnShard, n.started, n.publish
-	o.Proxy.Memory = n.memory
+	o.Proxy.Memory, o.RefusePlainSecrets = n.memory, !n.opts.Settings.AllowPlainSecrets
 	o.Access = func() *access.Service { return n.access } // the handler is created before n.access
 	o.Admin.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
@@ -413,6 +413,8 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("settings", n.runOverrides)
 	g.Add("formats", n.runFormats)
 	g.Add("expiry", n.approval.Run)
+	g.Add("credentials", n.access.Run)
+	g.Add("audit copies", n.auditCopies.Run)
 	g.Add("resends", n.deadLetters.RunResends)
 	g.Add("resizes", n.manage.RunResizes)
 	g.Add("Kafka's transactions", n.kafkaTransactions.Run)
@@ -466,6 +468,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.PriorityAscending, c.SeparateRetryQueues = s.PriorityAscending, s.SeparateRetryQueues
 	c.MaxPopped, c.MaxDedup, c.MaxLights = s.MaxPopped, s.MaxDedupMessages, s.MaxLightQueues
 	c.AdminNetworks, c.MaxAuditEvents = s.ClassicAdminFrom, s.MaxAuditEvents
+	c.AuditTime, c.CopyAuditEvent = s.AuditTime, n.auditCopies.Add
 	c.Authentication, c.IgnoreRules, c.RestrictBodies = authentications[s.Authentication], !s.EnforceRules, s.RestrictBodies
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.TopicShards = s.TopicShards

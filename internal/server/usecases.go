@@ -4,7 +4,9 @@ import (
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/archival"
+	"github.com/metaqio/metaq/internal/usecases/auditcopy"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/checklist"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/imports"
@@ -18,7 +20,9 @@ import (
 // useCases are the services that build on package manage, one for each subject.
 type useCases struct {
 	archival          *archival.Service
+	auditCopies       auditcopy.Copier
 	browse            *browse.Service
+	checklist         *checklist.Service
 	deadLetters       *deadletters.Service
 	deferred          *deferred.Service
 	forwarder         *forwarder.Service

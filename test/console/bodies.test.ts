@@ -1,12 +1,9 @@
-// The setting restrict-bodies: a viewer sees a message without its body and user properties.
-import { after, test } from "node:test";
+// By default, a viewer sees a message without its body and user properties.
+import { test } from "node:test";
 import { snapshot, story, world } from "./rig.js";
 
 story("restricted bodies", "alone", () => {
-  after(() => world.api("PATCH", "/settings", { "restrict-bodies": "unset" }));
-
   test("a viewer sees all of a message but its contents, and the administrator's look is audited", async () => {
-    await world.api("PATCH", "/settings", { "restrict-bodies": "true" });
     await world.api("POST", "/topics", { name: "payslips", queues: 1 });
     const sent = await world.api<{ position: number }>("POST", "/topics/payslips/messages?shard=broker-a&tag=march&property=iban=DE02", { net: 4321 });
     const viewer = await world.person("auditor", "viewer");
@@ -22,5 +19,15 @@ story("restricted bodies", "alone", () => {
     await admin.sees(/"net": 4321/);
     await admin.open("changes");
     await admin.sees(/Read messages.*payslips/);
+    await admin.open("changes?class=changes&name=payslips");
+    await admin.sees(/Create.*payslips/);
+    await admin.misses(/count: 1/);
+  });
+
+  test("the checklist names each miss with its command", async () => {
+    const admin = await world.admin();
+    await admin.open("settings/checklist");
+    await admin.sees(/tls-mode\s+Missed.*--set tls-mode=enforcing.*restrict-bodies\s+Passed/s);
+    await snapshot(admin.page, "checklist");
   });
 });

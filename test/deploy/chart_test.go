@@ -161,7 +161,8 @@ func (r *release) waitAsDocumented() {
 func TestAnUpgradeFromTheLastChartHasAWayBack(t *testing.T) {
 	withReleasedChart(t, "last", pauseValue, func(t *testing.T, r *release) {
 		verify := r.startLoad()
-		r.upgrade("--set", "image.tag=")
+		require.ErrorContains(t, r.tryUpgrade("--set", "image.tag="), "set tls.allowPlainSecrets=false")
+		r.upgrade("--set", "image.tag=,tls.allowPlainSecrets=false")
 		r.waitAsDocumented()
 		require.EqualValues(t, 3, r.stops.Load())
 		requireSpread(t, r, r.awaitCluster(3))
@@ -189,10 +190,10 @@ func TestAnUpgradeFromAChartWithoutAController(t *testing.T) {
 
 func upgradeToTheController(t *testing.T, r *release) {
 	verify := r.startLoad()
-	require.ErrorContains(t, r.tryHelm("upgrade", "orders", chart, "--reuse-values"), "--reset-then-reuse-values")
-	r.requireRefusal("cannot grow from 100Gi to 1Ti", "--set", "image.tag=,storage.size=1Ti")
+	require.ErrorContains(t, r.tryHelm("upgrade", "orders", chart, "--reuse-values", "--set", "tls.allowPlainSecrets=true"), "--reset-then-reuse-values")
+	r.requireRefusal("cannot grow from 100Gi to 1Ti", "--set", "image.tag=,tls.allowPlainSecrets=true,storage.size=1Ti")
 
-	r.upgrade("--set", "image.tag=,"+pauseValue)
+	r.upgrade("--set", "image.tag=,tls.allowPlainSecrets=true,"+pauseValue)
 	for _, node := range r.awaitCluster(3).Nodes {
 		require.NotEmpty(t, node.Zone)
 	}
@@ -287,10 +288,11 @@ func TestChartValues(t *testing.T) {
 	}
 	output(t, "helm", "lint", "--strict", chart)
 	defaults := render()
-	for _, text := range []string{"require-authentication: true", "tls-cert-file", "kind: PodDisruptionBudget", "kind: ClusterRole", "runAsUser", "kind: Secret"} {
+	for _, text := range []string{"require-authentication: true", "tls-cert-file", "allow-plain-secrets: false", "kind: PodDisruptionBudget", "kind: ClusterRole", "runAsUser", "kind: Secret"} {
 		require.Contains(t, defaults, text)
 	}
 	require.NotContains(t, defaults, "ServiceMonitor")
+	require.NotContains(t, render("--set", "tls.allowPlainSecrets=true"), "allow-plain-secrets")
 	for protocol, port := range map[string]string{"kafka": "9092", "amqp": "5672", "stomp": "61613"} {
 		require.NotContains(t, defaults, protocol+"-port")
 		on := render("--set", protocol+"=true")

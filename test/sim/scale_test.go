@@ -341,6 +341,6 @@ func (w *world) whileProbing(name string, victims []*machine, fail func()) {
 
 // request calls the HTTP API of a node as the administrator.
 func (w *world) request(method, path string, in, out any) error {
-	api := &apiclient.Client{Address: w.nodes[0].String(), AccessKey: "root", SecretKey: "the key of a test", Timeout: callTime, Dial: w.outside.dial}
+	api := &apiclient.Client{Address: w.nodes[0].String(), AccessKey: "root", SecretKey: "the key of a test", Timeout: callTime, Dial: w.outside.dial, AllowPlainSecrets: true}
 	return api.Do(context.Background(), method, path, in, out)
 }

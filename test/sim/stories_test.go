@@ -296,7 +296,7 @@ func (w *world) playTooManyShards() {
 // playBackupAtADeposedLeader asks a leader for the end of the log just after it was cut off. It cannot know that end.
 func (w *world) playBackupAtADeposedLeader() {
 	m := w.node(must(w.status(w.nodes)).Leader)
-	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: callTime, Dial: m.running.dial}
+	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: callTime, Dial: m.running.dial, AllowPlainSecrets: true}
 	cut := func() error { return api.Do(context.Background(), http.MethodPost, "/backups/cut", struct{}{}, nil) }
 	check(cut())
 	w.cutFor(w.across(func(o *machine) bool { return o == m }), func() {
@@ -309,7 +309,7 @@ func (w *world) playBackupAtADeposedLeader() {
 // playChangesAtADeposedLeader asks a leader for changes just after it was cut off. By its own state, each is unnecessary or impossible.
 func (w *world) playChangesAtADeposedLeader() {
 	m := w.node(must(w.status(w.nodes)).Leader)
-	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: patience, Dial: m.running.dial}
+	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: patience, Dial: m.running.dial, AllowPlainSecrets: true}
 	group := map[string]string{"name": "billing"}
 	check(api.Do(context.Background(), http.MethodPost, "/groups", group, nil))
 	w.cutFor(w.across(func(o *machine) bool { return o == m }), func() {
@@ -334,7 +334,7 @@ func (w *world) playSpoolOfARemovedNode() {
 	leader := w.node(must(w.status(w.nodes)).Leader)
 	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == leader })
 	m := pick(w, rest...)
-	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: callTime, Dial: w.outside.dial}
+	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: callTime, Dial: w.outside.dial, AllowPlainSecrets: true}
 	topic := map[string]any{"name": "clicks", "attributes": map[string]string{"consistency": "available"}}
 	check(api.Do(context.Background(), http.MethodPost, "/topics", topic, nil))
 	sleep(readyLag) // until the node has the topic in its own replica

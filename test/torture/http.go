@@ -16,7 +16,7 @@ import (
 // The HTTP API. Each request goes to a random node.
 
 func (a *actor) api() *apiclient.Client {
-	return &apiclient.Client{Address: a.anyNode(), AccessKey: a.user, SecretKey: a.secret, Dial: a.dial}
+	return &apiclient.Client{Address: a.anyNode(), AccessKey: a.user, SecretKey: a.secret, Dial: a.dial, AllowPlainSecrets: true} // the previous release takes no signature
 }
 
 func (a *actor) administratorAPI() *apiclient.Client {

@@ -62,6 +62,9 @@ existingSecret: ""
 
 tls:
   mode: permissive # or enforcing, or disabled; nodes always use TLS with each other
+  # Whether passwords, tokens and secrets that are sent as they are may come without TLS. A new installation with TLS refuses them.
+  # An upgrade from a chart without this value asks you to choose.
+  allowPlainSecrets: null
   # A Secret with tls.crt, tls.key and ca.crt, such as cert-manager's. It must name the service and *.NAME-nodes.NAMESPACE.svc.CLUSTER_DOMAIN.
   # Without it, the chart makes an authority and a certificate for ten years, and signs the certificate again when it needs another name.
   existingSecret: ""

@@ -14,6 +14,9 @@ import (
 // Default is the machine's file system. Its files can be removed while they are open.
 var Default = vfs.Default
 
+// MakeNewFilesPrivate keeps the files that this process creates from all accounts outside its group, whatever umask it has inherited.
+func MakeNewFilesPrivate() { unix.Umask(unix.Umask(0o077) | 0o027) }
+
 // TryLock locks a file until it is closed. It returns false if a conflicting lock exists.
 func TryLock(f *os.File, exclusive bool) (bool, error) {
 	how := unix.LOCK_SH

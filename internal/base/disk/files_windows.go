@@ -88,6 +88,9 @@ type fileInfo struct{ fs.FileInfo }
 
 func (fileInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
 
+// MakeNewFilesPrivate does nothing, because a new file has the permissions of its folder.
+func MakeNewFilesPrivate() {}
+
 // TryLock locks a file until it is closed. It returns false if a conflicting lock exists.
 func TryLock(f *os.File, exclusive bool) (bool, error) {
 	flags := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)

@@ -82,7 +82,7 @@ func PutNew(ctx context.Context, p Store, name string, content []byte) error {
 // The permissions of new folders, before the umask.
 const (
 	Private fs.FileMode = 0o700
-	Shared  fs.FileMode = 0o777
+	Shared  fs.FileMode = 0o750 // with the owner's group
 )
 
 // Open returns the store at an address: the path of a folder, s3://bucket/prefix, or https://host/bucket/prefix. It makes no request. The

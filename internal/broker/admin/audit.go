@@ -112,7 +112,8 @@ func (a *Admin) auditOffsets(ctx context.Context, group string) (deleted func())
 	}
 	return func() {
 		if len(before) > 0 {
-			a.f.Audit.RecordCompleted(ctx, by, audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: before})
+			ofQueue := by.User == audit.Server && before[group] != nil // a queue's group has the name of its topic
+			a.f.Audit.RecordCompleted(ctx, by, audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: before, Routine: ofQueue})
 		}
 	}
 }

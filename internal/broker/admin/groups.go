@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
@@ -108,6 +109,11 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	if err != nil {
 		return err
 	}
+	if cleanOffsets && only == "" {
+		if err := a.purgeRetries(ctx, name); err != nil {
+			return err
+		}
+	}
 	var tombstones []entry.Command
 	if cleanOffsets && only != "" && only != a.f.Store.Config().Name {
 		if err := a.requireShardFormat(ctx, "the progress of group "+name, only); err != nil {
@@ -145,6 +151,20 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	}
 	deleted()
 	return nil
+}
+
+// purgeRetries deletes the retries of a group that goes with its offsets, or a new group of that name would get all of them. Connected
+// members create the group again, and keep theirs.
+func (a *Admin) purgeRetries(ctx context.Context, group string) error {
+	retries := slices.DeleteFunc(a.f.Store.TopicsOf(group), func(topic string) bool { return !strings.HasPrefix(topic, message.PopRetryTopicV2(group, "")) })
+	retries = slices.DeleteFunc(append(retries, message.RetryTopic(group)), func(topic string) bool {
+		return !slices.ContainsFunc(a.Bounds(topic), func(b QueueStats) bool { return b.Min < b.Max })
+	})
+	if len(retries) == 0 || a.f.Clients.Size(group) > 0 {
+		return nil
+	}
+	_, err := a.f.Retention.Purge(ctx, retries, a.caller.Actor())
+	return err
 }
 
 // rememberDeletedGroup saves the settings of a group that is about to be deleted, because its connected members will create the group

@@ -47,7 +47,7 @@ func (a *Admin) Record(pos message.Position) ([]byte, error) {
 
 // readableRecord returns the record at a position if the caller may read it. A role covers all topics; a key does not.
 func (a *Admin) readableRecord(pos message.Position) ([]byte, message.Record, error) {
-	raw, rec, err := a.f.Store.RecordAt(pos)
+	raw, rec, err := a.f.Search.RecordAt(pos)
 	if err == nil && a.caller.Key != "" {
 		a.f.Store.WithAdmission(func(s *admission.State) { err = admission.CheckMessage(s, &a.caller.Identity, &rec) })
 	}

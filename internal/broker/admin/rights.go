@@ -33,7 +33,7 @@ func (a *Admin) mayReadRecord(rec *message.Record) (yes bool) {
 
 // CheckBody is [admission.CheckBody] for the caller.
 func (a *Admin) CheckBody(rec *message.Record) (err error) {
-	if a.f.Store.Config().RestrictBodies {
+	if a.caller.User != "" || a.f.Store.RestrictsBodies() {
 		a.f.Store.WithAdmission(func(s *admission.State) { err = admission.CheckBody(s, &a.caller.Identity, rec) })
 	}
 	return err
@@ -41,9 +41,6 @@ func (a *Admin) CheckBody(rec *message.Record) (err error) {
 
 // AuthorizeBodies checks that the caller may see the bodies of the records, and audits the access if bodies are restricted.
 func (a *Admin) AuthorizeBodies(ctx context.Context, records []byte) error {
-	if !a.f.Store.Config().RestrictBodies {
-		return nil
-	}
 	shown := map[string][]string{}
 	err := eachRecord(records, func(_ []byte, rec *message.Record) error {
 		if !admission.IsTraceTopic(rec.Topic) {
@@ -51,7 +48,7 @@ func (a *Admin) AuthorizeBodies(ctx context.Context, records []byte) error {
 		}
 		return a.CheckBody(rec)
 	})
-	if err != nil {
+	if err != nil || !a.f.Store.RestrictsBodies() {
 		return err
 	}
 	for topic, messages := range shown {

@@ -83,7 +83,11 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 			return res, err
 		}
 		read += int(e.Size)
-		goOn = !s.Filter.MatchProperties(rec.Properties) || visit(&rec)
+		deleted, err := a.f.Search.OutlivesItsMessage(&rec)
+		if err != nil {
+			return res, err
+		}
+		goOn = deleted || !s.Filter.MatchProperties(rec.Properties) || visit(&rec)
 	}
 	return res, nil
 }

@@ -2,12 +2,13 @@ package admission
 
 import "github.com/metaqio/metaq/internal/broker/support/config"
 
-// checkAuthenticated is Check for a server that requires or observes authentication, and for a strict identity.
+// checkAuthenticated is Check for a server that requires or observes authentication, for a strict identity, and for the wrong secret of a
+// known user.
 func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) error {
 	if id.Granted && (action == Send || action == Connect) { // a transaction asks for both
 		return nil
 	}
-	enforced := s.Authentication == config.AuthenticationRequired || id.isStrict()
+	enforced := s.Authentication == config.AuthenticationRequired || id.isStrict() || id.Claimed != "" && !s.Authenticates()
 	if !enforced || id.User != "" && id.Key == "" {
 		if err := s.checkRoleAndAddress(id, action, on); err != nil {
 			return err

@@ -137,7 +137,7 @@ func TestEachModeRefusesWhatItShould(t *testing.T) {
 		{Protocol: HTTP, Addr: remote, User: "root", Role: Administrator},
 	}
 	for mode, want := range map[config.Authentication]string{
-		config.AuthenticationOff: "++++++--++", config.AuthenticationObserved: "++++++--++", config.AuthenticationRequired: "--------++",
+		config.AuthenticationOff: "+-++++--++", config.AuthenticationObserved: "++++++--++", config.AuthenticationRequired: "--------++",
 	} {
 		s, got := stateWith(t, "topic/t", "custom deny pub Topic:t"), ""
 		s.Authentication = mode

@@ -18,18 +18,44 @@ func (s *State) RestrictsLook(group []byte) bool {
 
 // CheckBodies decides whether a caller who may look at the messages of a topic also sees their bodies and user properties.
 func CheckBodies(s *State, id *Identity, topic []byte) error {
-	if s.showsBodies(id, topic) {
-		return nil
+	if err := s.checkDeny(id, topic); err != nil || s.showsBodies(id, topic) {
+		return err
 	}
 	return s.bodiesRefusal(id, OwnerTopic(topic))
 }
 
 // CheckBody is [CheckBodies] for a stored message: the right to the topic that stores it is enough, and so is the right to its owner.
+// A Deny on either of them counts.
 func CheckBody(s *State, id *Identity, rec *message.Record) error {
-	if s.showsBodies(id, rec.Topic) {
+	if err := cmp.Or(s.checkDeny(id, rec.Topic), s.checkDeny(id, OwnerOf(rec).Topic)); err != nil || s.showsBodies(id, rec.Topic) {
+		return err
+	}
+	return CheckBodies(s, id, s.presentOwnerOf(rec).Topic)
+}
+
+// checkDeny refuses a user whom a rule denies the messages of a topic, whatever the role and the settings allow.
+func (s *State) checkDeny(id *Identity, topic []byte) error {
+	p := s.principal([]byte(id.User))
+	if len(p.Rules) == 0 || p.Role == Administrator || s.IgnoreRules {
 		return nil
 	}
-	return CheckBodies(s, id, OwnerOf(rec).Topic)
+	a := authorizer{s: s, p: p, user: id.User, from: id.source(), messages: true}
+	if m := a.topic(sub, topic, nil); m.denied {
+		return objection{NoRight, m}.refusal(id)
+	}
+	return nil
+}
+
+// checkPersonsDeny applies a Deny to a person who consumes or binds by a role. While authentication is required, all rules apply anyway.
+func (s *State) checkPersonsDeny(id *Identity, action Action, on *Resource) error {
+	switch {
+	case id.User == "" || id.Key != "" || requirements[action].verbs != sub:
+	case on.Kind == Group && len(on.Topic) > 0:
+		return s.checkDeny(id, on.Topic)
+	case on.Kind == Topic && len(on.Name) > 0:
+		return s.checkDeny(id, on.Name)
+	}
+	return nil
 }
 
 func (s *State) showsBodies(id *Identity, topic []byte) bool {

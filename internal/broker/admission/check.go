@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/record"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
@@ -20,12 +21,13 @@ type State struct {
 	Policy          Policy
 	Authentication  config.Authentication
 	IgnoreRules     bool           // enforce-rules is false
-	RestrictsBodies bool           // the setting restrict-bodies
+	RestrictsBodies bool           // there are users, and restrict-bodies is true
 	AdminNetworks   []netip.Prefix // classic-admin-from
 	Cluster         string
 	Records         *record.View
 	Topics          *topic.View
 	Groups          *group.View
+	Queues          *queue.View // may be nil
 	Denials         *Denials
 	Gates           *readgate.Set
 
@@ -50,7 +52,7 @@ func Check(s *State, id *Identity, action Action, on Resource) error {
 		return nil
 	case id.Traits() == &unknownProtocol:
 		return refusal.New(refusal.NoPermission, "this node does not know the protocol %q: run the same release of metaq everywhere", strings.Clone(id.Protocol))
-	case action != 0 && (s.Authenticates() || id.isStrict()) && !id.isServer():
+	case action != 0 && (s.Authenticates() || id.isStrict() || id.Claimed != "") && !id.isServer():
 		return s.checkAuthenticated(id, action, &on)
 	case need.client && !needsRole(id, action):
 		return nil
@@ -68,6 +70,9 @@ func Permits(s *State, id *Identity, action Action, on Resource) bool {
 func (s *State) checkRoleAndAddress(id *Identity, action Action, on *Resource) error {
 	if needsRole(id, action) {
 		if err := checkRole(id, action, on); err != nil {
+			return err
+		}
+		if err := s.checkPersonsDeny(id, action, on); err != nil {
 			return err
 		}
 	}

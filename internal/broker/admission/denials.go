@@ -67,6 +67,9 @@ func (o objection) refusal(id *Identity) *refusal.Error {
 // WrongKey is the text that refuses a key, without revealing what is wrong with it.
 const WrongKey = "the access key or the secret is wrong, or no longer valid: use a user's name and a secret of that user; `metaq access key create` makes one"
 
+// PlainSecret is the text that refuses a secret which has come without TLS.
+const PlainSecret = "this server takes passwords, tokens and secrets only over TLS (allow-plain-secrets is false)"
+
 // WrongCertificate is the text that refuses a valid client certificate, without revealing what is wrong with its user.
 const WrongCertificate = "the common name of the client certificate is not an enabled user with a key or a rule: add that user, or get a certificate for another one"
 

@@ -35,6 +35,18 @@ func OwnerOf(rec *message.Record) (o Owner) {
 	return o
 }
 
+// presentOwnerOf is [OwnerOf], except for a message that was sent to a deleted topic: the rights to a new topic of that name do not reach it.
+func (s *State) presentOwnerOf(rec *message.Record) Owner {
+	o := OwnerOf(rec)
+	if s.Queues == nil {
+		return o
+	}
+	if t := s.Queues.Topic(o.Topic); t != nil && (rec.Position < t.Created() || string(rec.Topic) == message.TopicUndelivered) {
+		o.Topic = rec.Topic
+	}
+	return o
+}
+
 // OwnerTopic is [OwnerOf] for a request that names a topic: the parent of a lite topic, and otherwise the topic itself.
 func OwnerTopic(name []byte) []byte {
 	if !message.IsLight(name) {

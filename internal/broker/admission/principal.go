@@ -11,6 +11,7 @@ import (
 
 // The tables of records that say who may do what. Part of the on-disk format.
 const (
+	Users      = "users"      // only the control shard has it
 	Principals = "principals" // a Principal by user name
 	Grants     = "grants"     // true, by GrantKey
 )
@@ -104,6 +105,11 @@ func (s *State) KeysOf(accessKey []byte) (user string, keys []Key) {
 		}
 	}
 	p := s.principal(name[:n])
+	if p == &noPrincipal && s.Records != nil {
+		if row := s.Records.Table(Users).Get(name[:n]); row != nil {
+			return row.Key, nil
+		}
+	}
 	if p.Disabled {
 		return p.name, nil
 	}

@@ -50,6 +50,10 @@ type Traits struct {
 	ChecksMessageTypes bool
 	// CountsPartitions means that a topic which is created on first use gets default-queues queues in all shards together, not in each.
 	CountsPartitions bool
+	// Vouches means that the server itself writes the properties of the caller's messages, so that they may have those which consumers trust.
+	Vouches bool
+	// Declares means that clients make and delete topics, groups and bindings as their routine work.
+	Declares bool
 	// Postpones means that the caller may send to [DelayedTopic], because it has checked the right to the message's exchange.
 	Postpones bool
 }
@@ -64,12 +68,12 @@ var protocols = []knownProtocol{
 	{Classic, Traits{AdministersByAddress: true, ServesTools: true}},
 	{GRPC, Traits{Title: "gRPC", PopsOnly: true, SpreadsCalls: true, FollowsFIFOTopics: true, ChecksMessageTypes: true}},
 	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true, CountsPartitions: true}},
-	{AMQP, Traits{Title: "AMQP", Memberless: true}},
-	{STOMP, Traits{Title: "STOMP", Memberless: true}},
+	{AMQP, Traits{Title: "AMQP", Memberless: true, Vouches: true, Declares: true}},
+	{STOMP, Traits{Title: "STOMP", Memberless: true, Vouches: true, Declares: true}},
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
-	{Binding, Traits{ChecksMessageTypes: true}},
-	{Delay, Traits{Postpones: true}},
+	{Binding, Traits{ChecksMessageTypes: true, Vouches: true}},
+	{Delay, Traits{Postpones: true, Vouches: true}},
 	{Server, Traits{Internal: true}},
 	{Rebalance, Traits{Internal: true}},
 	{Resize, Traits{Internal: true}},

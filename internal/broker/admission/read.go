@@ -21,7 +21,7 @@ func CheckRead(s *State, id *Identity, group, topic []byte) (AdmittedRead, error
 	if err := Check(s, id, Consume, on); err != nil {
 		return AdmittedRead{}, err
 	}
-	if s.RestrictsLook(group) {
+	if string(group) == toolsGroup {
 		if err := CheckBodies(s, id, topic); err != nil {
 			return AdmittedRead{}, err
 		}
@@ -45,7 +45,7 @@ func (a AdmittedRead) Delivered(r readgate.Reader, d readgate.Delivery) {
 // is enough, and so is the right to its owner. A dead letter belongs to its group alone.
 func CheckMessage(s *State, id *Identity, rec *message.Record) error {
 	topic := rec.Topic
-	if o := OwnerOf(rec); !o.Dead && !Permits(s, id, ReadMessages, Resource{Kind: Topic, Name: topic}) {
+	if o := s.presentOwnerOf(rec); !o.Dead && !Permits(s, id, ReadMessages, Resource{Kind: Topic, Name: topic}) {
 		if len(o.Group) > 0 && Permits(s, id, ReadMessages, Resource{Kind: Group, Name: o.Group}) {
 			return nil
 		}

@@ -243,3 +243,22 @@ func TestADelayedMessageSurvivesARestart(t *testing.T) {
 	c.awaitReady("q", 2)
 	require.Equal(t, "before after", c.drain("q"))
 }
+
+func TestNoProtocolShowsTheKeysOfBCC(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	c := r.dial(0)
+	c.delayedExchange("later", "direct")
+	c.declare("q", "x-dead-letter-exchange", "amq.direct")
+	bcc, err := wire.NewArray(wire.StringValue("a-silent-partner"))
+	require.NoError(t, err)
+	c.publishWith("", "q", "now", headers("BCC", wire.ArrayValue(bcc)))
+	c.publishWith("later", "q", "far", headers("x-delay", anHour, "BCC", wire.ArrayValue(bcc)))
+	c.status("q")
+	for topic, body := range map[string]string{"q": "now", "rmq_sys_wheel_timer": "far"} {
+		var stored any
+		require.NoError(t, r.api(http.MethodGet, "/topics/"+topic+"/messages", nil, &stored))
+		require.Contains(t, fmt.Sprint(stored), "body:"+body)
+		require.NotContains(t, fmt.Sprint(stored), "partner")
+	}
+}

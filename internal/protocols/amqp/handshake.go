@@ -133,7 +133,7 @@ func expectAndHold[M wire.Method](c *connection) (want M, _ frontend.Frame, _ er
 	}
 }
 
-// signIn checks the client's credentials. Unless authentication is required, wrong ones leave the client anonymous.
+// signIn checks the client's credentials. Unless authentication is required, an unknown user stays as an anonymous client.
 func (c *connection) signIn(m *wire.ConnectionStartOK) (broker.Identity, error) {
 	id, catalog := c.Identity(), c.server.opts.Listener.Gateway.Catalog()
 	var secret string

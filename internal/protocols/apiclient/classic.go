@@ -5,12 +5,12 @@ import (
 	"bytes"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // maxAnswer bounds the frame that carries a response.
@@ -29,6 +29,7 @@ func (e *ClassicError) Error() string {
 
 // classicTransport sends each request in a CALL_API frame, on a new connection.
 type classicTransport struct {
+	dial        secrecy.Dial
 	dialTimeout time.Duration
 	tls         *tls.Config
 	credentials protocol.Credentials
@@ -47,8 +48,7 @@ func (t classicTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Write(&request); err != nil {
 		return nil, err
 	}
-	dialer := net.Dialer{Timeout: t.dialTimeout}
-	conn, err := remoting.Dial(r.Context(), r.URL.Host, remoting.ClientOptions{Timeout: 2 * t.dialTimeout, MaxFrame: maxAnswer, Dial: dialer.DialContext, TLS: t.tls})
+	conn, err := remoting.Dial(r.Context(), r.URL.Host, remoting.ClientOptions{Timeout: 2 * t.dialTimeout, MaxFrame: maxAnswer, Dial: t.dial, TLS: t.tls})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
@@ -30,8 +31,10 @@ type Client struct {
 	TLS     *tls.Config   // nil: plain text, unless Address is an https URL
 	// DialTimeout limits the time for connecting. The default is half of Timeout.
 	DialTimeout time.Duration
-	// AccessKey and SecretKey are a credential in place of Token.
+	// AccessKey and SecretKey are a credential in place of Token. Without TLS they sign the request.
 	AccessKey, SecretKey string
+	// AllowPlainSecrets sends all secrets without TLS as with it. Otherwise they go in plain text only to loopback.
+	AllowPlainSecrets bool
 	// Classic wraps requests in the classic protocol. Requests without a credential then have the rights of classic administration.
 	Classic bool
 	// Dial, if it is set, makes the connections of plain HTTP.
@@ -120,12 +123,18 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	if c.Dial != nil {
 		transport.DialContext = c.Dial
 	}
-	client := http.Client{Timeout: c.Timeout, Transport: transport}
+	exposed := r.URL.Scheme != "https" && !c.AllowPlainSecrets
+	if exposed && (c.Token != "" || r.URL.User != nil || secrecy.InRoute(method, r.URL.EscapedPath())) {
+		transport.DialContext = secrecy.OnlyLoopback(transport.DialContext)
+	}
+	client := http.Client{Timeout: c.Timeout, Transport: transport, CheckRedirect: keepScheme}
 	switch {
 	case c.Classic:
-		client.Transport = classicTransport{dialer.Timeout, c.TLS, c.credentials()}
+		client.Transport = classicTransport{transport.DialContext, dialer.Timeout, c.TLS, c.credentials()}
 	case c.Token != "":
 		r.Header.Set("Authorization", "Bearer "+c.Token)
+	case c.AccessKey != "" && exposed:
+		secrecy.Sign(r, body, c.AccessKey, c.SecretKey)
 	case c.AccessKey != "":
 		r.SetBasicAuth(c.AccessKey, c.SecretKey)
 	}
@@ -151,6 +160,15 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 		return read(answer.Body)
 	}
 	return decode(answer, out)
+}
+
+// keepScheme follows no redirect from TLS to plain text, to which Go would pass the credential on.
+func keepScheme(r *http.Request, via []*http.Request) error {
+	const maxRedirects = 10
+	if len(via) >= maxRedirects || via[0].URL.Scheme == "https" && r.URL.Scheme != "https" {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }
 
 // Limits of an answer in JSON. A page has about 16 MiB of messages from each shard, and escapes can make that six times as much.

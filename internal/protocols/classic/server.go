@@ -34,7 +34,9 @@ type Options struct {
 	Access func() *access.Service
 	// Failures are the node's failed sign-ins. Default: those of this port alone.
 	Failures *admission.Failures
-	Admin    administration.Options
+	// RefusePlainSecrets refuses tokens that come without TLS from beyond loopback.
+	RefusePlainSecrets bool
+	Admin              administration.Options
 	// Proxy is used only if its Dial is set.
 	Proxy proxy.Options
 	Log   *slog.Logger

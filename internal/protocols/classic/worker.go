@@ -2,6 +2,7 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/classic/auth"
@@ -50,6 +51,10 @@ func (w *worker) Begin() { w.loop.Begin() }
 
 // Serve implements remoting.Worker.
 func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
+	if w.d.opts.RefusePlainSecrets && w.hasPlainToken(s, c) {
+		w.newConn(s).refuse(c, refusal.New(refusal.Unauthenticated, admission.PlainSecret))
+		return
+	}
 	if w.guard.Screens() && !w.screen(s, c) {
 		return
 	}
@@ -58,6 +63,11 @@ func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
 	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
 		w.serve(s, c)
 	}
+}
+
+// hasPlainToken reports whether a client of this node has sent a token that others could read.
+func (w *worker) hasPlainToken(s *remoting.Session, c *protocol.Command) bool {
+	return !s.Encrypted() && !s.Remote().Addr().IsLoopback() && auth.HasToken(c) && (w.proxies == nil || w.proxies.SignIn(s) != nil)
 }
 
 // screen reports whether to serve a request now, at a node that requires authentication.

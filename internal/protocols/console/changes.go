@@ -30,10 +30,11 @@ var (
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
 		"purge": "Purge", "discard pending": "Discard what is pending", "claim archive": "Claim the objects", "disown archive": "Disown the objects",
 		"recover archive": "Recover the objects", "consent": "Agree", "delete with its topic": "Delete with its topic", "delete with its queue": "Delete with its queue",
-		"delete queue": "Delete queue",
+		"delete queue": "Delete queue", "expire credentials": "End keys and tokens",
 		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
-	changeKinds = map[string]kit.Phrase{
+	changeClasses = map[string]kit.Phrase{string(audit.Changes): "Changes", string(audit.Reads): "Read messages", string(audit.Routine): "Work of clients"}
+	changeKinds   = map[string]kit.Phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction", "branch": "XA branch",
 		"kafka-transaction": "Kafka transaction", "binding": "Binding", "exchange": "Exchange",
@@ -43,18 +44,19 @@ var (
 
 func (v *view) changes() (*ui.Page, error) {
 	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{
-		Kind: v.Param("kind"), Name: v.Param("name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
+		Class: audit.Class(v.Param("class")), Kind: v.Param("kind"), Name: v.Param("name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
 	})
 	if err != nil {
 		return nil, err
 	}
 	t := v.Table("When", "Who", "Action", "Subject", "Before and after")
-	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
+	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "class", "kind", "name", "user")
 	for _, e := range list.Items {
 		t.Add(v.When(e.Time), kit.Text(e.User).WithNote(e.Address), kit.Text(v.actionName(&e)).To(at("changes", e.ID)),
 			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).WithNote(v.Named(changeKinds, e.Kind)), kit.Mono(v.withShownNames(difference(e.Before, e.After))).WithNote(shardOf(&e)))
 	}
-	form := v.Filters(v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
+	form := v.Filters(v.AnyOf("Class", "class", changeClasses, slices.Sorted(maps.Keys(changeClasses))...),
+		v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
 	return v.LivePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, 0))), nil
 }
 

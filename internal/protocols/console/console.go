@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/checklist"
 	"github.com/metaqio/metaq/internal/usecases/confirm"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
@@ -65,6 +66,7 @@ type Options struct {
 	Limits      *limiting.Service
 	Spool       *spooling.Service // may be nil
 	Backups     *backup.Service   // may be nil
+	Checklist   *checklist.Service
 	Samples     *sample.Feed
 	History     *history.History
 	Settings    func() []Setting

@@ -36,6 +36,7 @@ var pages = map[string]page{
 	"clients/consumer":           (*view).consumer,
 	"nodes":                      (*view).nodes,
 	"settings":                   (*view).settings,
+	"settings/checklist":         (*view).checklist,
 	"storage":                    (*view).storage,
 	"limits":                     (*view).limits,
 	"alarms":                     (*view).alarms,

@@ -47,6 +47,7 @@ func (v *view) settings() (*ui.Page, error) {
 			kit.Prose(v.settingHelp(&s)), kit.Buttons(change))
 	}
 	p := &ui.Page{Title: v.T("Settings"), Lead: v.T("These are the values of the node that leads the control shard. RocketMQ's names are found too.")}
+	p.Actions = []ui.Link{v.Link("Checklist for production", at("settings", "checklist"))}
 	return p.Add(kit.Panel(v.Filters(v.Field("Name", "q", "")), t), v.shardSettings()), nil
 }
 

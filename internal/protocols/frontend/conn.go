@@ -129,6 +129,7 @@ func (c *Conn) Interrupt() {
 func (c *Conn) RemoveFromListener() {
 	if !c.unregistered.Swap(true) {
 		c.MarkSignedIn()
+		c.listener.users.Delete(c)
 		c.listener.open.Add(-1)
 	}
 }

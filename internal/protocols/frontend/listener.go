@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ type Listener struct {
 	protocol Protocol
 
 	anonymous anonymousConns
+	users     sync.Map                                // by *Conn, of those that have signed in with a secret
 	open      atomic.Int64                            // number of open connections
 	closed    [len(violationReasonNames)]atomic.Int64 // connections closed for breaking a rule, by violationReason
 	panics    atomic.Int64                            // number of recovered panics

@@ -47,6 +47,8 @@ type Options struct {
 	Failures    *admission.Failures
 	RequireTLS  bool
 	IdleTimeout time.Duration
+	// RefusePlainSecrets refuses passwords and tokens that come without TLS from beyond loopback.
+	RefusePlainSecrets bool
 	// Endpoints maps the ID of each node to the host:port at which a client reaches the named protocol on that node. local is the address
 	// that the client connected to.
 	Endpoints func(protocol string, local netip.AddrPort) map[uint64]string

@@ -79,17 +79,25 @@ func (l *Listener) ThrottleAuthFailures(ctx context.Context, from netip.Addr, fa
 // SignInWithSecret signs in a client that has sent the secret of an access key itself, as a password. It looks up the key with that secret,
 // and calls [Conn.SignIn].
 func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
+	if c.exposesSecrets() {
+		return broker.Identity{Protocol: c.identity.Protocol, Addr: c.identity.Addr, Failure: admission.PlainSecret, Strict: true}
+	}
 	return c.SignIn(c.listener.Gateway.Catalog().KeyWith(user, secret))
+}
+
+// exposesSecrets reports whether the server refuses the secrets of this connection. Without users, no password is a secret.
+func (c *Conn) exposesSecrets() bool {
+	return c.listener.RefusePlainSecrets && !remoting.Encrypted(c.Conn) && !c.identity.Addr.Addr().IsLoopback() && c.listener.Gateway.Catalog().Secured()
 }
 
 // Guest is the user that many clients name by default.
 const Guest = "guest"
 
-// SignInUnlessGuest is [Conn.SignInWithSecret] for clients that always send a password. Unless authentication is required, it ignores a wrong
-// one of [Guest], and any while authentication is off: such clients must not be slowed down like attempts to guess a secret.
+// SignInUnlessGuest is [Conn.SignInWithSecret] for clients that always send a password. Unless authentication is required, it ignores that of
+// an unknown [Guest], and of any unknown user while authentication is off: such clients must not be slowed down like attempts to guess a secret.
 func (c *Conn) SignInUnlessGuest(user, secret string) broker.Identity {
 	catalog := c.listener.Gateway.Catalog()
-	if _, key := catalog.KeyWith(user, secret); key != "" || user != Guest && catalog.Authenticates() || c.MustSignIn() {
+	if known, _ := catalog.KeyWith(user, secret); known != "" || user != Guest && catalog.Authenticates() || c.MustSignIn() {
 		return c.SignInWithSecret(user, secret)
 	}
 	return c.identity
@@ -108,7 +116,20 @@ func (c *Conn) SignIn(user, key string) broker.Identity {
 	}
 	id.User, id.Key = user, key
 	c.MarkSignedIn()
+	l.users.Store(c, user)
+	if c.unregistered.Load() {
+		l.users.Delete(c)
+	}
 	return id
+}
+
+// Users names the user of each open connection that has passed [Conn.SignIn].
+func (l *Listener) Users() (names []string) {
+	for _, user := range l.users.Range {
+		name, _ := user.(string)
+		names = append(names, name)
+	}
+	return names
 }
 
 // anonymousConns is the set of a protocol's connections that have yet to sign in.

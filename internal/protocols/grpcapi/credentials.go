@@ -80,12 +80,12 @@ func (c *connection) authenticate(unsigned broker.Identity, authorization, dateT
 func (c *connection) identify(ctx context.Context) (broker.Identity, error) {
 	s := c.server
 	mode, unsigned := s.catalog.Config().Authentication, c.unsigned(ctx)
-	if mode == config.AuthenticationOff {
+	if mode == config.AuthenticationOff && !s.catalog.Secured() {
 		return unsigned, nil
 	}
 	authorization, from := header(ctx, headerAuthorization), unsigned.Addr.Addr()
 	id := c.authenticate(unsigned, authorization, header(ctx, headerDateTime))
-	if mode != config.AuthenticationRequired {
+	if mode == config.AuthenticationObserved || mode == config.AuthenticationOff && id.Claimed == "" {
 		return id, nil
 	}
 	if proven := c.proven.Load(); proven != nil && *proven == id.User && id.Key != admission.CertificateKey {

@@ -1,12 +1,14 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // MaxAnonymousBody bounds the body of a request that comes before signing in. A password of 1 KiB fits in any encoding.
@@ -26,6 +28,9 @@ func signsIn(op *huma.Operation) bool {
 func (a *API) admitCaller(r *http.Request, op *huma.Operation) (*broker.Caller, error) {
 	if _, _, basic := r.BasicAuth(); basic && signsIn(op) { // it is meant for a proxy
 		r.Header.Del("Authorization")
+	}
+	if r.Header[secrecy.SignatureHeader] != nil && signsIn(op) {
+		r = r.WithContext(context.WithValue(r.Context(), signatureKey{}, nil))
 	}
 	c, err := a.Caller(r)
 	if err != nil || !hasNoRights(c) {

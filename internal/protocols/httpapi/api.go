@@ -12,12 +12,15 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/checklist"
 	"github.com/metaqio/metaq/internal/usecases/confirm"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/deferred"
@@ -58,12 +61,15 @@ type Options struct {
 	Limits      *limiting.Service // may be nil
 	Spool       *spooling.Service // may be nil
 	Backups     *backup.Service   // may be nil
+	Checklist   *checklist.Service
 
 	// Authenticate sets a caller's user and role from a secret, which may be empty. If Authenticate is nil, loopback clients have all
 	// rights and other clients may only view.
 	Authenticate func(c *broker.Caller, secret string) error
 	// AuthenticateKey makes a caller the user of an access key. It may be nil.
 	AuthenticateKey func(c *broker.Caller, user, secret string) error
+	// AuthenticateSignature makes a caller the user whose key has signed a request. It may be nil.
+	AuthenticateSignature func(ctx context.Context, c *broker.Caller, s *secrecy.Signature) error
 	// AuthenticateCertificate makes a caller the user whom a client certificate names, if there is one. It may be nil.
 	AuthenticateCertificate func(c *broker.Caller, name string)
 	// RequiresAuthentication reports whether require-authentication is true. It may be nil.
@@ -82,8 +88,7 @@ type Options struct {
 
 // Config has the settings that can change while the API is running.
 type Config struct {
-	Hosts           []string // names of this server besides localhost; "*" stands for any
-	ExternalURL     string   // at which browsers reach the server, possibly through a proxy; may be empty
+	frontend.Site
 	MaxMessageBytes int
 }
 
@@ -139,5 +144,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	r, err := withSignature(r)
+	if err != nil {
+		problem.Write(w, err)
+		return
+	}
 	a.mux().ServeHTTP(budgeted, r)
 }

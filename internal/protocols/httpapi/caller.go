@@ -1,16 +1,17 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/transport/proxies"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
@@ -25,7 +26,7 @@ func (a *API) inspect(r *http.Request) {
 	if r.TLS != nil {
 		r.Header.Set("X-Forwarded-Proto", "https")
 	}
-	if !a.isOwnHost(r.Host) {
+	if !a.conf.Load().OwnsHost(r.Host) {
 		r.Header.Set(unknownHostHeader, "1")
 	}
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
@@ -43,14 +44,18 @@ func remoteAddr(r *http.Request) netip.AddrPort {
 	return netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 }
 
-// isOwnHost reports whether a Host header names this server. A web page can point its own host name at the server (DNS rebinding), but
-// cannot do so with an IP address.
-func (a *API) isOwnHost(hostPort string) bool {
-	host := strings.TrimSuffix((&url.URL{Host: hostPort}).Hostname(), ".")
-	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {
-		return true
+type signatureKey struct{}
+
+// withSignature reads the signature of a request once, because routing changes the URL, and a stream outlasts the signature's time.
+func withSignature(r *http.Request) (*http.Request, error) {
+	s, err := secrecy.Read(r)
+	switch {
+	case err != nil:
+		return r, &refusal.Error{Reason: refusal.Unauthenticated, Text: err.Error()}
+	case s == nil:
+		return r, nil
 	}
-	return slices.ContainsFunc(a.conf.Load().Hosts, func(name string) bool { return name == "*" || strings.EqualFold(name, host) })
+	return r.WithContext(context.WithValue(r.Context(), signatureKey{}, s)), nil
 }
 
 // Caller identifies the caller of a request that has come through the API. A caller who must sign in and has not done so gets no role.
@@ -77,7 +82,10 @@ func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
 
 // Identify is Caller for a request that has not come through the API.
 func (a *API) Identify(r *http.Request) (*broker.Caller, error) {
-	r = r.Clone(r.Context())
+	r, err := withSignature(r.Clone(r.Context()))
+	if err != nil {
+		return nil, err
+	}
 	a.inspect(r)
 	return a.Caller(r)
 }
@@ -88,6 +96,9 @@ func (a *API) authenticate(c *broker.Caller, r *http.Request) error {
 	if a.opts.Authenticate == nil {
 		c.Role = admission.RoleWithoutUsers(c.Addr)
 		return nil
+	}
+	if s, ok := r.Context().Value(signatureKey{}).(*secrecy.Signature); ok && a.opts.AuthenticateSignature != nil && a.hasUsers() {
+		return a.opts.AuthenticateSignature(r.Context(), c, s)
 	}
 	secret := secretOf(r)
 	if user, key, basic := r.BasicAuth(); basic && secret == "" && a.opts.AuthenticateKey != nil && a.hasUsers() && !strings.HasPrefix(r.URL.Path, ConsolePrefix) {

@@ -49,7 +49,7 @@ func TestDeadLettersAreCountedFilteredAndSentAgain(t *testing.T) {
 	r.refused("422 bad-expression", "POST /dead-letters/G/resend", `{"tag":"||"}`)
 	done := r.awaitResend(ask[deadletters.Resend](r, "POST /dead-letters/G/resend", `{"tag":"odd"}`).ID)
 	require.Equal(t, []any{deadletters.ResendDone, int64(3), int64(7)}, []any{done.State, done.Sent, done.Examined})
-	trail, _ := r.b.Audit.List(audit.Query{Kind: "group", Name: "G", Limit: 9})
+	trail, _, _ := r.b.Audit.List(audit.Query{Kind: "group", Name: "G", Limit: 9})
 	require.Len(t, trail, 2, "the creation, and one event for all letters")
 	r.do("POST /dead-letters/G/"+at(items[deadletters.DeadLetter](r, "GET /dead-letters/G?key=k2")[0].Ref)+"/resend", "")
 	require.ElementsMatch(t, []string{"1", "2", "3", "5"}, bodies(r.receive("max=32")))

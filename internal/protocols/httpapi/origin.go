@@ -3,8 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
@@ -20,24 +18,11 @@ func (a *API) checkOrigin(r *http.Request) *problem.Problem {
 		return problem.New(http.StatusForbidden, "cross-origin", cause, "use the console of this server, or a program")
 	}
 	origin := r.Header.Get("Origin")
-	if own := originOf(a.conf.Load().ExternalURL); own != "" && origin == own {
+	if a.conf.Load().OwnsOrigin(origin, r.Host) {
 		return nil
 	}
 	p := problem.New(http.StatusForbidden, "cross-origin", fmt.Sprintf("%s: the Origin header %.100q does not match the Host header %.100q", cause, origin, r.Host),
 		"behind a proxy, set external-url to the address that the browser uses, or have the proxy pass the Host header on with its port")
 	p.Setting = "external-url"
 	return p
-}
-
-// originOf returns the Origin header that a browser sends for a page at a URL, or "" if the URL has no host.
-func originOf(address string) string {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" {
-		return ""
-	}
-	defaultPort := ":80"
-	if u.Scheme == "https" {
-		defaultPort = ":443"
-	}
-	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
 }

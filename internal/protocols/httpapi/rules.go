@@ -248,6 +248,7 @@ var routeRules = map[string]routeRule{
 	"GET /shards/events":        {action: admission.View, resource: admission.Shard, repeatable: true},
 	"PATCH /settings":           {action: admission.Configure, resource: admission.Cluster, classic: true},
 	"PUT /environment":          {action: admission.Configure, resource: admission.Cluster},
+	"GET /checklist":            {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /cluster":              {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"GET /cluster/spools":       {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"POST /cluster/move-leader": {action: admission.Operate, resource: admission.Cluster, anyNode: true},

@@ -22,6 +22,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/checklist"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/queues"
 	"github.com/metaqio/metaq/internal/usecases/routing"
@@ -99,6 +100,10 @@ func (r *rig) withAllRoutes() *rig {
 	o.Backups = backup.New(o.Router, backup.Options{
 		Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }, Identity: func() (string, map[string]int) { return "", nil },
 	})
+	o.Checklist = &checklist.Service{
+		Manage: o.Manage, Topology: o.Topology, Access: o.Access, Approval: o.Approval, Alarms: o.Alarms, Backups: o.Backups,
+		Nodes: func(context.Context) []checklist.Node { return nil },
+	}
 	o.Spool = spooling.New(spooling.Options{Router: o.Router})
 	replica, log := graph.NewReplica(r.b, o.Access.Lookup), slog.New(slog.DiscardHandler)
 	o.Routing = routing.New(routing.Options{

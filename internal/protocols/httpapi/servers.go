@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/usecases/checklist"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/topology"
 )
@@ -26,6 +27,10 @@ func (a *API) serverRoutes(r routes) {
 	}) (none, error) {
 		return none{}, m.ChangeSettings(ctx, c, in.Body, in.Discard)
 	})
+	route(r, "GET /checklist", "check-production", "Check the cluster against the checklist for production",
+		func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[checklist.Finding], error) {
+			return listed(a.opts.Checklist.Check(ctx, c))
+		})
 	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk",
 		func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[topology.ShardInfo], error) {
 			return a.opts.Topology.Shards(ctx, c)

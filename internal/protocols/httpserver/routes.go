@@ -32,7 +32,7 @@ var pages = []struct{ Path, Help string }{
 func (d *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", getOnly(d.index))
-	mux.Handle("/metrics", getOnly(d.opts.Metrics.ServeHTTP))
+	mux.Handle("/metrics", getOnly(d.metrics))
 	mux.Handle("/healthz", getOnly(d.health))
 	mux.Handle("/readyz", getOnly(d.ready))
 	mux.Handle(transactionsPath, getOnly(d.restricted(d.ofShard(d.transactions))))
@@ -45,7 +45,7 @@ func (d *Server) routes() http.Handler {
 	if d.opts.Console {
 		mux.Handle(consolePath, d.opts.API)
 	}
-	return d.recoverPanics(d.trustProxies(d.boundAnonymous(d.requireTLS(mux))))
+	return d.recoverPanics(d.refusePlainSecrets(d.trustProxies(d.boundAnonymous(d.requireTLS(mux)))))
 }
 
 // recoverPanics answers 500 when a handler panics, and logs it.

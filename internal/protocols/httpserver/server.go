@@ -53,6 +53,8 @@ type Options struct {
 	// API serves /api/ and, if Console is set, /console/. It may be nil.
 	API     http.HandlerFunc
 	Console bool
+	// Site returns the names of the server. It may be nil.
+	Site func() frontend.Site
 	// Identify returns the caller of a request. It may be nil.
 	Identify func(*http.Request) (*broker.Caller, error)
 	Config   Config
@@ -83,6 +85,9 @@ func New(o Options) *Server {
 	}
 	if d.conns == nil {
 		d.conns = frontend.NewListener(Protocol, frontend.Options{Log: d.log})
+	}
+	if o.Site == nil {
+		d.opts.Site = func() frontend.Site { return frontend.Site{Hosts: []string{"*"}} }
 	}
 	d.Configure(o.Config)
 	d.server = &http.Server{

@@ -10,7 +10,7 @@ import (
 // for. This server has no TLS, so it answers in plain text regardless of tls-mode.
 func NewStartup(o Options) *Server {
 	d, mux := New(o), http.NewServeMux()
-	mux.Handle("/metrics", d.requireTLS(getOnly(o.Metrics.ServeHTTP)))
+	mux.Handle("/metrics", d.requireTLS(getOnly(d.metrics)))
 	mux.Handle("/healthz", getOnly(func(w http.ResponseWriter, _ *http.Request) { writeState(w, nil) }))
 	mux.Handle("/readyz", getOnly(d.ready))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {

@@ -136,15 +136,15 @@ func (c *call) evaluateToken(token []byte) (_ []byte, err error) {
 	return []byte(answer), err
 }
 
-// signInPlain accepts a wrong secret as anonymous unless authentication is required, as the other protocols do.
+// signInPlain leaves it to admission whether a client with a wrong secret stays as an anonymous one.
 func (c *call) signInPlain(text string) error {
 	fields := strings.Split(text, "\x00")
 	if len(fields) != 3 || fields[0] != "" && fields[0] != fields[1] {
 		return errMalformedSASL
 	}
 	c.signIn.done = new(c.SignInWithSecret(fields[1], fields[2]))
-	if c.signIn.done.Key == "" && c.server.catalog.RequiresAuthentication() {
-		return refuse(code.SASLAuthenticationFailed, admission.WrongKey)
+	if id := c.signIn.done; id.Key == "" && !c.server.catalog.Permits(&broker.Caller{Identity: *id}, admission.Connect, admission.Client.Any()) {
+		return refuse(code.SASLAuthenticationFailed, "%s", id.Failure)
 	}
 	return nil
 }

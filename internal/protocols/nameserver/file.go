@@ -91,7 +91,7 @@ func (s *Server) load() error {
 
 // makeDir makes the folder. On a disk that takes no writes at the start, the first change does.
 func (s *Server) makeDir() error {
-	if err := s.fs.MkdirAll(s.dir, 0o755); err != nil {
+	if err := s.fs.MkdirAll(s.dir, 0o750); err != nil {
 		return fmt.Errorf("make folder of the name server: %w", err)
 	}
 	if err := syncDir(s.fs, s.fs.PathDir(s.dir)); err != nil {

@@ -113,7 +113,8 @@ func appendHeaders(dst []frame.Header, p wire.Properties) []frame.Header {
 		} else {
 			continue
 		}
-		if !slices.Contains(frameHeaders, h.Name) && !slices.ContainsFunc(dst[:own], func(o frame.Header) bool { return o.Name == h.Name }) {
+		forged := h.Name == "user-id" // only the property is checked
+		if !forged && !slices.Contains(frameHeaders, h.Name) && !slices.ContainsFunc(dst[:own], func(o frame.Header) bool { return o.Name == h.Name }) {
 			dst = append(dst, h)
 		}
 	}

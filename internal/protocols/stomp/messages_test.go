@@ -240,6 +240,11 @@ func TestMessagesPassBetweenSTOMPAndAMQP(t *testing.T) {
 	require.Equal(t, want, got)
 	r.dial(t).send(got["reply-to"], "again")
 	c.expect("again")
+
+	forged, err := wire.Properties{}.WithHeader("user-id", wire.StringValue("root"))
+	require.NoError(t, err)
+	require.NoError(t, a.Publish(1, &wire.BasicPublish{RoutingKey: queue}, forged, []byte("forged")))
+	require.NotContains(t, c.expect("forged")[0], "user-id")
 }
 
 func TestAQueueThatIsFullOrDeleted(t *testing.T) {

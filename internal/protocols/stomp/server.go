@@ -16,8 +16,8 @@ type Options struct {
 	Listener *frontend.Listener
 	Queues   *queues.Service
 	Version  string // of MetaQ
-	// PageHosts returns the names of the hosts whose web pages may connect. "*" stands for all.
-	PageHosts func() []string
+	// Site returns the site whose pages may connect. Its hosts count with any port, because this port serves no pages.
+	Site func() frontend.Site
 }
 
 // Server serves the connections of a listener.

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
@@ -51,7 +49,7 @@ func (c *connection) acceptWebSocket() error {
 			return nil
 		},
 		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
-			if origin != "" && !isOwnPage(origin, host, c.opts.PageHosts()) {
+			if origin != "" && !mayConnect(c.opts.Site(), origin, host) {
 				return nil, reject(http.StatusForbidden, fmt.Sprintf("a page from %.100q may not connect: add its host to the setting http-hosts", origin))
 			}
 			return nil, nil
@@ -79,21 +77,10 @@ func reject(status int, reason string) error {
 	return ws.RejectConnectionError(ws.RejectionStatus(status), ws.RejectionReason(reason))
 }
 
-// isOwnPage reports whether a page comes from the browser's machine, from the IP address to which it connects, or from a trusted host. The
-// name to which it connects proves nothing, because a page can point its own name at the server (DNS rebinding).
-func isOwnPage(origin, requestHost string, trusted []string) bool {
-	if slices.Contains(trusted, "*") {
-		return true
-	}
-	u, err := url.Parse(origin)
-	if err != nil || u.Hostname() == "" {
-		return false
-	}
-	page := u.Hostname()
-	if ip, err := netip.ParseAddr(page); err == nil && (ip.IsLoopback() || page == (&url.URL{Host: requestHost}).Hostname()) {
-		return true
-	}
-	return page == "localhost" || slices.ContainsFunc(trusted, func(name string) bool { return strings.EqualFold(name, page) })
+// mayConnect reports whether a page is the server's own, or comes from a listed host.
+func mayConnect(site frontend.Site, origin, host string) bool {
+	page, err := url.Parse(origin)
+	return err == nil && site.Lists(page.Hostname()) || site.OwnsHost(host) && site.OwnsOrigin(origin, host)
 }
 
 // Write sends bytes that the library has encoded.

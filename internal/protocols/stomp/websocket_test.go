@@ -144,9 +144,10 @@ func TestOnlyOwnPagesMayConnect(t *testing.T) {
 	}{
 		{"ws://mq.example/ws?client=1", "", 0},
 		{"ws://mq.example/ws", "https://shop.example:8443", 0},
-		{"ws://mq.example/ws", "http://localhost:3000", 0},
-		{"ws://mq.example/ws", "http://[::1]:3000", 0},
-		{"ws://192.0.2.1:61613/ws", "http://192.0.2.1", 0},
+		{"ws://mq.example/ws", "http://localhost:3000", http.StatusForbidden},
+		{"ws://localhost:61613/ws", "http://[::1]:3000", http.StatusForbidden},
+		{"ws://192.0.2.1:61613/ws", "http://192.0.2.1", http.StatusForbidden},
+		{"ws://192.0.2.1:61613/ws", "http://192.0.2.1:61613", 0},
 		{"ws://192.0.2.1:61613/ws", "http://192.0.2.2", http.StatusForbidden},
 		{"ws://localhost/ws", "https://shop.example.other.example", http.StatusForbidden},
 		{"ws://other.example/ws", "http://other.example", http.StatusForbidden},

@@ -216,7 +216,7 @@ func makeDir(fs vfs.FS, dir string) error {
 		}
 		parents = append(parents, fs.PathDir(p))
 	}
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+	if err := fs.MkdirAll(dir, 0o750); err != nil {
 		if _, missing := fs.Stat(dir); missing == nil && errors.Is(err, syscall.EROFS) {
 			return nil
 		}

@@ -20,7 +20,7 @@ const format = pebble.FormatValueSeparation
 // formatOf returns the format of the store in dir. For a new store it first records the format. Otherwise the engine would create the store
 // in its oldest format and upgrade it step by step, with a sync of the folder for each step.
 func formatOf(fs vfs.FS, dir string) (pebble.FormatMajorVersion, error) {
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+	if err := fs.MkdirAll(dir, 0o750); err != nil {
 		return 0, err
 	}
 	files, err := fs.List(dir)

@@ -49,11 +49,24 @@ func (r Reader) Get(key []byte, fn func(value []byte) error) error {
 // Scan calls fn for all keys k with from <= k < to in ascending order; key and
 // value are valid until fn returns. It ends early when fn returns false.
 func (r Reader) Scan(from, to []byte, fn func(key, value []byte) (more bool)) error {
+	return r.scan(from, to, false, fn)
+}
+
+// ScanBackward is Scan in descending order.
+func (r Reader) ScanBackward(from, to []byte, fn func(key, value []byte) (more bool)) error {
+	return r.scan(from, to, true, fn)
+}
+
+func (r Reader) scan(from, to []byte, backward bool, fn func(key, value []byte) (more bool)) error {
 	it, err := pebbleReader(r).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return reading("scan", err)
 	}
-	for ok := it.First(); ok; ok = it.Next() {
+	first, next := it.First, it.Next
+	if backward {
+		first, next = it.Last, it.Prev
+	}
+	for ok := first(); ok; ok = next() {
 		if !fn(it.Key(), it.Value()) {
 			break
 		}

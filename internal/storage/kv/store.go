@@ -76,7 +76,7 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 		return nil, state.openError(err)
 	}
 	s := &Store{Reader: Reader{db}, db: db, state: state, fs: o.FS, dir: dir}
-	err = o.FS.MkdirAll(s.path(""), 0o755)
+	err = o.FS.MkdirAll(s.path(""), 0o750)
 	if err == nil {
 		err = errors.Join(s.loadApplied(), s.loadKept(), s.loadOwners())
 	}

@@ -219,7 +219,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 
 // makeFolder makes a shard's folder, and sees to it that a power cut does not take it away again.
 func makeFolder(fs vfs.FS, dir string) error {
-	if err := fs.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, syscall.EROFS) { // if it is missing, the next step says so
+	if err := fs.MkdirAll(dir, 0o750); err != nil && !errors.Is(err, syscall.EROFS) { // if it is missing, the next step says so
 		return fmt.Errorf("make folder: %w", err)
 	}
 	parent := fs.PathDir(dir)

@@ -139,7 +139,7 @@ func (s *Shard) canMakeStore() bool {
 	disk, dir := s.opts.FS, s.viewsDir()+".probe"
 	defer func() { _ = disk.RemoveAll(dir) }() // nobody reads it
 	for i := range files {
-		if disk.MkdirAll(disk.PathJoin(dir, strconv.Itoa(i)), 0o755) != nil {
+		if disk.MkdirAll(disk.PathJoin(dir, strconv.Itoa(i)), 0o750) != nil {
 			return false
 		}
 	}

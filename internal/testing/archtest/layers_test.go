@@ -44,6 +44,7 @@ var layers = []layerRule{
 	{path: "internal/base/units", layer: 0},
 	{path: "internal/transport/certificate", layer: 0},
 	{path: "internal/transport/proxies", layer: 0},
+	{path: "internal/transport/secrecy", layer: 0},
 	{path: "internal/transport/tracedata", layer: 0},
 	{path: "internal/base/jsonout", layer: 0},
 	{path: "internal/base/memory", layer: 0},
@@ -235,6 +236,7 @@ var layers = []layerRule{
 	{path: "internal/testing/conformance", layer: 6, onlyBy: "nobody"},      // tests only
 
 	{path: "internal/usecases/problem", layer: 6, sublayer: 11},
+	{path: "internal/usecases/auditcopy", layer: 1},
 	{path: "internal/usecases/confirm", layer: 6, sublayer: 11},
 	{path: "internal/protocols/apiclient", layer: 6, sublayer: 12},
 	{path: "internal/usecases/manage", layer: 6, sublayer: 12},
@@ -249,6 +251,7 @@ var layers = []layerRule{
 	{path: "internal/usecases/archival", layer: 6, sublayer: 13},
 	{path: "internal/usecases/messaging", layer: 6, sublayer: 14},
 	{path: "internal/usecases/routing", layer: 6, sublayer: 15},
+	{path: "internal/usecases/checklist", layer: 6, sublayer: 15},
 	{path: "internal/usecases/queues", layer: 6, sublayer: 16},
 	{path: "internal/protocols/amqp/mapping", layer: 6, sublayer: 17},
 	{path: "internal/protocols/amqp/rabbitfile", layer: 6, sublayer: 18},
@@ -293,7 +296,7 @@ var layers = []layerRule{
 var extra = map[string][]string{
 	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/overflow", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/internal/*": {"message", "internal/base/orderkey", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/base/orderkey", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
+	"client/admin":      {"message", "internal/base/orderkey", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "internal/transport/secrecy", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
 }
 
 // covers reports whether pattern (a layerRule.path) stands for the package at rel.

@@ -157,7 +157,14 @@ func (a amqpConn) write(exchange string) error {
 	if err != nil {
 		return err
 	}
-	return a.Publish(1, &wire.BasicPublish{Exchange: exchange, RoutingKey: a.name, Mandatory: true}, p, []byte(a.body()))
+	return a.Publish(1, &wire.BasicPublish{Exchange: exchange, RoutingKey: a.name, Mandatory: true}, a.withClaims(p), []byte(a.body()))
+}
+
+func (c *cell) withClaims(p wire.Properties) wire.Properties {
+	for name, value := range c.claims() {
+		p, _ = p.WithHeader(name, wire.StringValue(value)) // it is valid
+	}
+	return p
 }
 
 var errNotAccepted = errors.New("the message is not accepted")
@@ -251,7 +258,7 @@ func (a amqpConn) consume() (string, error) {
 	if err := a.ask(&wire.BasicConsume{Queue: a.name, ConsumerTag: a.name}); err != nil {
 		return "", err
 	}
-	if a.column == rateLimit || a.column == breaker {
+	if a.column.silent {
 		defer time.AfterFunc(withdrawalTime, func() { _ = a.Send(1, &wire.BasicCancel{ConsumerTag: a.name}) }).Stop() // the read fails too
 	}
 	m, err := a.Next(1, wire.IDBasicDeliver, wire.IDBasicCancelOK)

@@ -49,6 +49,14 @@ func (c *cell) ctx() context.Context { return c.t.Context() }
 // body is that of the cell's message. No answer has it unless it has the message.
 func (c *cell) body() string { return "the content of " + c.name }
 
+// claims are the further properties of the cell's message.
+func (c *cell) claims() map[string]string {
+	if c.column == nil || c.column.claim[0] == "" {
+		return map[string]string{}
+	}
+	return map[string]string{c.column.claim[0]: c.column.claim[1]}
+}
+
 func (c *cell) xid() string { return fmt.Sprintf("1:%x:", c.name) }
 
 // lite is the lite topic that the cell uses.

@@ -75,6 +75,9 @@ func (c *cell) properties(more ...string) (text []byte) {
 	for all := append([]string{message.PropertyUniqueKey, c.name, message.PropertyKeys, c.name}, more...); len(all) > 0; all = all[2:] {
 		text = message.AppendProperty(text, all[0], all[1])
 	}
+	for name, value := range c.claims() {
+		text = message.AppendProperty(text, name, value)
+	}
 	return text
 }
 

@@ -20,7 +20,11 @@ type column struct {
 	id      string // begins the names of its topics, groups and users
 	user    func(*cluster, string, admission.Role, []admission.Rule) (credential, error)
 	rules   func(*column, right) []admission.Rule
-	waiting bool // the message is stored while the request waits
+	waiting bool            // the message is stored while the request waits
+	only    func(*way) bool // selects the rows, if it is set
+	claim   [2]string       // the name and the value of a property that each message is sent with
+
+	silent bool // the guard may leave a waiting read without an answer
 
 	// These set the guard, after the cells are prepared. Each may be nil.
 	guardCluster func(*cluster) (undo func() error, err error)
@@ -171,9 +175,9 @@ var (
 	readOnly = &column{name: "a read-only topic", id: "readonly", user: withKey, rules: rightful, guardCell: steps{makeReadOnly},
 		refusal: regexp.MustCompile(`read-only|not writable|takes no messages`)}
 	sizeLimit = &column{name: "the size limit", id: "size", user: withKey, rules: rightful, guardCell: steps{limitSize}, refusal: regexp.MustCompile(`limit\.size`)}
-	rateLimit = &column{name: "a rate limit", id: "rate", user: withKey, rules: rightful, guardCell: steps{limitRates, spendLimits},
+	rateLimit = &column{name: "a rate limit", id: "rate", user: withKey, rules: rightful, silent: true, guardCell: steps{limitRates, spendLimits},
 		refusal: regexp.MustCompile(`limit\.bytes|REPLY_TO_CLIENT`)}
-	breaker = &column{name: "an open breaker", id: "breaker", user: withKey, rules: rightful, guardCell: steps{openBreaker}, refusal: regexp.MustCompile(`breaker`)}
+	breaker = &column{name: "an open breaker", id: "breaker", user: withKey, rules: rightful, silent: true, guardCell: steps{openBreaker}, refusal: regexp.MustCompile(`breaker`)}
 	drained = &column{name: "a drained shard", id: "drained", user: withKey, rules: rightful, guardCluster: drain, refusal: regexp.MustCompile(`being removed|is written only in shard ` + controlShard)}
 
 	duringWait = []*column{afterWait, ruleRemoved, keyRevoked, tokenRevoked, userRemoved}

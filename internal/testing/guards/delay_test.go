@@ -18,7 +18,7 @@ func (c *cell) publishDelayed(as credential) error {
 	p, _ := wire.Properties{}.WithHeader("x-delay", wire.Int32Value(1)) // they are valid
 	p, _ = p.With(wire.MessageID, wire.StringValue(c.name))
 	err := c.overAMQP(as, func(a amqpConn) error {
-		return cmp.Or(a.Publish(1, &wire.BasicPublish{Exchange: c.name}, p, []byte(c.body())), a.flush())
+		return cmp.Or(a.Publish(1, &wire.BasicPublish{Exchange: c.name}, c.withClaims(p), []byte(c.body())), a.flush())
 	})
 	if err != nil {
 		return err

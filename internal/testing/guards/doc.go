@@ -11,4 +11,5 @@
 // docs/reference/security.md lists the exemptions.
 //
 // The same rows show that no request gets bytes which the disk has damaged, and that none stores a message in a topic that fills the disk.
+// They also show that none reads a body without the right to consume it, reads what was deleted, or sets a property that the server vouches for.
 package guards

@@ -61,7 +61,7 @@ var exemptions = []exemption{
 		columns: []*column{topicDenied}, any: publishes, guard: "A rule for the topic", requests: "Publishing to an exchange",
 		why: "The publisher needs the rule for the exchange, and the creator of the binding that for the topic.",
 	}, {
-		columns: []*column{topicDenied}, any: ofGroup, guard: "A rule for the topic", requests: "Reading, resending and dismissing dead letters",
+		columns: []*column{topicDenied}, any: ofGroup, without: shows, guard: "A rule for the topic", requests: "Consuming, resending and dismissing dead letters",
 		why: "Dead letters belong to their group.",
 	}, {
 		columns: []*column{topicDenied}, any: reports, guard: "A rule for the topic", requests: "The report of a failure",

@@ -92,7 +92,7 @@ func (s stub) send(kind v2.MessageType) (string, error) {
 	case v2.MessageType_LITE:
 		system.LiteTopic = new("room")
 	}
-	answer, err := s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: s.resource, SystemProperties: system, Body: []byte(s.body())}}})
+	answer, err := s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: s.resource, SystemProperties: system, Body: []byte(s.body()), UserProperties: s.claims()}}})
 	for _, sent := range answer.GetEntries() {
 		s.handle = sent.GetTransactionId()
 		if kind == v2.MessageType_DELAY {
@@ -104,7 +104,7 @@ func (s stub) send(kind v2.MessageType) (string, error) {
 
 // sendSeveral makes a request whose messages the gateway merges into a batch.
 func (s stub) sendSeveral() (string, error) {
-	m := &v2.Message{Topic: s.resource, SystemProperties: &v2.SystemProperties{MessageId: s.name, Keys: []string{s.name}, MessageType: v2.MessageType_NORMAL}, Body: []byte(s.body())}
+	m := &v2.Message{Topic: s.resource, SystemProperties: &v2.SystemProperties{MessageId: s.name, Keys: []string{s.name}, MessageType: v2.MessageType_NORMAL}, Body: []byte(s.body()), UserProperties: s.claims()}
 	return statusOf(s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{m, m}}))
 }
 

@@ -2,9 +2,11 @@ package guards
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -20,7 +22,11 @@ func route(target string, traits trait, needs right, prepare func(*cell), body f
 		if body != nil {
 			in = body(c)
 		}
-		return c.request(c.api(c.as), method, strings.ReplaceAll(path, "{wait}", c.wait.String()), in)
+		claims := ""
+		for name, value := range c.claims() {
+			claims += "&property=" + url.QueryEscape(name+"="+value)
+		}
+		return c.request(c.api(c.as), method, strings.NewReplacer("{wait}", c.wait.String(), "{claims}", claims).Replace(path), in)
 	}}
 }
 
@@ -48,8 +54,13 @@ func listStored(variant string, traits trait, needs right, prepare func(*cell)) 
 
 // follow reads a stream of events until it has the message, or ends.
 func follow(c *cell) (text string, err error) {
-	err = c.api(c.as).Do(c.ctx(), "GET", c.fill("/topics/{topic}/events?from=earliest"), nil, apiclient.Reading(func(body io.Reader) error {
+	ctx, cancel := context.WithCancel(c.ctx())
+	defer cancel()
+	err = c.api(c.as).Do(ctx, "GET", c.fill("/topics/{topic}/events?from=earliest"), nil, apiclient.Reading(func(body io.Reader) error {
 		close(c.began)
+		if c.column.silent && c.column != rateLimit && c.column != breaker { // those do not stop a stream
+			defer time.AfterFunc(withdrawalTime, cancel).Stop()
+		}
 		for lines := bufio.NewScanner(body); !strings.Contains(text, c.body()) && lines.Scan(); {
 			text += lines.Text()
 		}
@@ -62,13 +73,13 @@ func httpMessaging() []*way {
 	const consumer = settles | namesGroup
 	body := func(c *cell) any { return apiclient.Bytes(c.body()) }
 	return []*way{
-		route("POST /topics/{topic}/messages?shard={shard}&queue=0", stores, publish, nothing, body),
-		route("POST /topics/{topic}/messages?shard={shard}&queue=0&delay=1h", stores, publish, nothing, body).with("delayed", isDelayed),
+		route("POST /topics/{topic}/messages?shard={shard}&queue=0{claims}", stores, publish, nothing, body),
+		route("POST /topics/{topic}/messages?shard={shard}&queue=0&delay=1h&key={id}{claims}", stores, publish, nothing, body).with("delayed", isDelayed),
 		route("POST /topics/{topic}/batch", stores, publish, nothing, func(c *cell) any {
-			return fields{"messages": []fields{{"body": c.body(), "shard": shard, "queue": 0}}}
+			return fields{"messages": []fields{{"body": c.body(), "shard": shard, "queue": 0, "properties": c.claims()}}}
 		}),
 		route("POST /topics/{topic}/ack-and-send?group={group}", stores|namesGroup|drains, transform, received, func(c *cell) any {
-			return fields{"receipts": []string{c.handle}, "messages": []fields{{"topic": c.name, "body": "transformed: " + c.body()}}}
+			return fields{"receipts": []string{c.handle}, "messages": []fields{{"topic": c.name, "body": "transformed: " + c.body(), "properties": c.claims()}}}
 		}).with("", func(c *cell) bool { return c.lists("/topics/{topic}/messages", "transformed") }),
 		route("POST /topics/{topic}/receive?group={group}&wait={wait}", delivers|namesGroup|waits, subscribe, plain, nil),
 		route("POST /topics/{topic}/recall", settles, publish, delayed, func(c *cell) any { return fields{"recall_handle": c.handle} }).with("", isRecalled),

@@ -141,7 +141,11 @@ func (k kafkaConn) produce(producer int64) (string, error) {
 }
 
 func (k kafkaConn) batch() kafkatest.Batch {
-	return kafkatest.Batch{Time: now(), Records: []kmsg.Record{{Key: []byte(k.name), Value: []byte(k.body())}}}
+	record := kmsg.Record{Key: []byte(k.name), Value: []byte(k.body())}
+	for name, value := range k.claims() {
+		record.Headers = append(record.Headers, kmsg.Header{Key: name, Value: []byte(value)})
+	}
+	return kafkatest.Batch{Time: now(), Records: []kmsg.Record{record}}
 }
 
 func (k kafkaConn) store(request *kmsg.ProduceRequest) (string, error) {

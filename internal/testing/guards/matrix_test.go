@@ -100,7 +100,7 @@ func (w *cluster) cellsOf(col *column) (cells []*cell, err error) {
 	}
 	define(carrier)
 	for i, way := range ways {
-		if e := exemptionOf(way, col); e != nil && e.unplayable {
+		if e := exemptionOf(way, col); e != nil && e.unplayable || col.only != nil && !col.only(way) {
 			continue
 		}
 		as, known := users[way.needs.name]

@@ -145,7 +145,7 @@ func refusalOf(p *routing.Published) error {
 }
 
 func (c *cell) published() fields {
-	return fields{"id": c.name, "keys": []string{c.name}, "body": c.body()}
+	return fields{"id": c.name, "keys": []string{c.name}, "body": c.body(), "properties": c.claims()}
 }
 
 func (c *cell) publishOverHTTP(as credential) error {

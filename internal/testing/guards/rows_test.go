@@ -80,7 +80,7 @@ var (
 	transform          = right{"transform", admission.Developer, []string{"Pub", "Sub"}, nil}
 	forward            = right{"forward", admission.Developer, []string{"Pub", "Sub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Pub", "Sub")}}
 	deadLetter         = right{"dead-letter", admission.Developer, []string{"Pub"}, []admission.Rule{allow("Topic:"+carrier+"-*", "Sub"), allow("Group:"+carrier+"-*", "Sub")}}
-	look               = right{"look", admission.Viewer, []string{"Get"}, nil}
+	look               = right{"look", admission.Developer, []string{"Sub"}, nil}
 	redeliver          = right{"redeliver", admission.Operator, []string{"Sub"}, nil}
 	update             = right{"update", admission.Operator, []string{"Update"}, nil}
 	remove             = right{"remove", admission.Operator, []string{"Delete"}, nil}

@@ -52,6 +52,9 @@ func stompAct(f func(stompConn) (string, error)) func(*cell) (string, error) {
 }
 
 func (s stompConn) store(to string, headers ...string) error {
+	for name, value := range s.claims() {
+		headers = append(headers, name, value)
+	}
 	return s.Call(frame.Send, s.body(), append(headers, "destination", to, "amqp-message-id", s.name)...)
 }
 
@@ -64,7 +67,7 @@ func (s stompConn) consume() (string, error) {
 	if err := s.subscribeTo("/queue/" + s.name); err != nil {
 		return "", err
 	}
-	pauses := s.column == rateLimit || s.column == breaker
+	pauses := s.column.silent
 	if pauses {
 		defer time.AfterFunc(withdrawalTime, func() { s.Close() }).Stop()
 	}

@@ -74,7 +74,7 @@ var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
-	"admin.refusedTopics", "broker.deletions", "graph.Exchanges", "graph.Bindings",
+	"admin.refusedTopics", "broker.deletions", "graph.Exchanges", "graph.Bindings", "graph.seals",
 	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers", "kafka.idleGroups", "kafka.groupEpochs",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }

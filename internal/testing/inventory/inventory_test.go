@@ -14,7 +14,7 @@ import (
 
 var (
 	command = regexp.MustCompile(`(?m)^\s*(?:const )?(Kind\w+) +Kind = `)
-	table   = regexp.MustCompile(`(?m)^\s*(?:const |var )?(\w+) +(?:= )?records\.Table\[`)
+	table   = regexp.MustCompile(`(?m)^\s*(?:const |var )?(\w+) +(?:= )?records\.(?:Disk)?Table\[`)
 	file    = regexp.MustCompile(`"(node\+[a-z]+)`)
 )
 

@@ -55,7 +55,7 @@ func (o ConsumeOptions) withDefaults() ConsumeOptions {
 		o.Duration = cmp.Or(o.Duration, 10*time.Second)
 	}
 	if o.dial == nil {
-		o.dial = dialTCP
+		o.dial = o.Target.dialTCP
 	}
 	return o
 }

@@ -79,9 +79,6 @@ func grpcHeaders(c *protocol.Credentials) metadata.MD {
 		mac.Write([]byte(date))
 		md.Set("authorization", fmt.Sprintf("MQv2-HMAC-SHA1 Credential=%s, SignedHeaders=x-mq-date-time, Signature=%X", c.AccessKey, mac.Sum(nil)))
 	}
-	if c.SecurityToken != "" {
-		md.Set("x-mq-session-token", c.SecurityToken)
-	}
 	return md
 }
 

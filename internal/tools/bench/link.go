@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/certificate"
 	"github.com/metaqio/metaq/internal/transport/peertls"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // chunk is about how much is built before it is written: the server gets work while we make more, and the bytes are still in the cache.
@@ -37,9 +38,12 @@ const connectTime = 5 * time.Second
 // dialer makes a connection.
 type dialer func(ctx context.Context, addr string) (net.Conn, error)
 
-func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{Timeout: connectTime}
-	return d.DialContext(ctx, "tcp", addr)
+func (t *Target) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	dial := (&net.Dialer{Timeout: connectTime}).DialContext
+	if t.OnlyLoopback {
+		dial = secrecy.OnlyLoopback(dial)
+	}
+	return dial(ctx, "tcp", addr)
 }
 
 func newLink(ctx context.Context, dial dialer, addr string, config *tls.Config) (*link, error) {

@@ -63,7 +63,7 @@ func (o ProduceOptions) withDefaults() ProduceOptions {
 		o.due = time.Now().Add(o.Delay)
 	}
 	if o.dial == nil {
-		o.dial = dialTCP
+		o.dial = o.Target.dialTCP
 	}
 	return o
 }

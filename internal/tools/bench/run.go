@@ -13,11 +13,12 @@ import (
 
 // Target is the topic and the brokers that a run sends to or consumes from.
 type Target struct {
-	Topic       string
-	Brokers     []Broker
-	TLS         *tls.Config          // nil: plain text
-	Credentials protocol.Credentials // of every request
-	Endpoints   []string             // host:port of gRPC servers, assigned to connections round-robin; none: the classic protocol
+	Topic        string
+	Brokers      []Broker
+	TLS          *tls.Config          // nil: plain text
+	Credentials  protocol.Credentials // of every request
+	OnlyLoopback bool                 // the credentials have a token, which must not leave the machine
+	Endpoints    []string             // host:port of gRPC servers, assigned to connections round-robin; none: the classic protocol
 }
 
 // Broker is a broker that has queues of the topic.

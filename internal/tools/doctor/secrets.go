@@ -12,8 +12,9 @@ import (
 
 // The permissions that expose a file. A server's files may be open to its group, as they are in the package and the Helm chart.
 const (
-	readByAll   fs.FileMode = 0o004
-	openToOther fs.FileMode = 0o077 // commands refuse such a login file
+	readByAll    fs.FileMode = 0o004
+	enteredByAll fs.FileMode = 0o001
+	openToOther  fs.FileMode = 0o077 // commands refuse such a login file
 )
 
 // checkSecrets looks for secrets that other users can read, and for a cluster secret that is too short.
@@ -26,7 +27,11 @@ func checkSecrets(f *findings, s daemon.Settings, configFiles []string, loginFil
 		checkPrivate(f, "file with a secret", file, readByAll)
 	}
 	checkPrivate(f, "login file", loginFile, openToOther)
-	checkPrivate(f, "data folder", s.Data, readByAll)
+	if info, err := os.Stat(s.Data); err == nil && info.Mode()&enteredByAll != 0 {
+		for _, shard := range daemon.ShardFolders(s.Data) {
+			checkPrivate(f, "data folder", shard, readByAll|enteredByAll)
+		}
+	}
 
 	if secret, err := daemon.ReadSecret(s.ClusterSecretFile, s.ClusterSecret); err != nil {
 		f.add(Warn, "cluster secret", err.Error(), "")

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // The mechanisms of SASL.
@@ -32,6 +33,8 @@ type Options struct {
 	TLS       *tls.Config // nil: plain text
 	// User is empty for no SASL.
 	User, Secret, Mechanism string
+	// AllowPlainSecrets lets PLAIN send the secret beyond loopback without TLS.
+	AllowPlainSecrets bool
 	// Timeout limits a request with all its repetitions.
 	Timeout time.Duration
 }
@@ -53,6 +56,8 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	if o.TLS != nil {
 		options = append(options, kgo.DialTLSConfig(o.TLS))
+	} else if o.User != "" && o.Mechanism == Plain && !o.AllowPlainSecrets {
+		options = append(options, kgo.Dialer(secrecy.OnlyLoopback((&net.Dialer{Timeout: o.Timeout}).DialContext)))
 	}
 	switch account := (scram.Auth{User: o.User, Pass: o.Secret}); {
 	case o.User == "":

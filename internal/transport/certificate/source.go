@@ -69,6 +69,15 @@ func (s *Source) Expires() time.Time {
 	return c.Leaf.NotAfter
 }
 
+// Lacks reports whether there is a certificate from files, and it is not valid for a host.
+func (s *Source) Lacks(host string) bool {
+	if s == nil || !s.files {
+		return false
+	}
+	c, _ := s.get() // FromFiles has read one
+	return c.Leaf.VerifyHostname(host) != nil
+}
+
 func selfSign() (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -76,6 +76,9 @@ type Session struct {
 // Remote is the peer's address. An IPv4 address is never given in its IPv6 form.
 func (s *Session) Remote() netip.AddrPort { return s.remote }
 
+// Encrypted reports whether the connection has TLS.
+func (s *Session) Encrypted() bool { return s.tls != nil }
+
 // Local is the address by which the peer reached us, with the same care for IPv4.
 func (s *Session) Local() netip.AddrPort { return s.local }
 

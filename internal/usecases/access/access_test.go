@@ -161,7 +161,7 @@ func TestATokenNeverHasMoreThanItsUser(t *testing.T) {
 		require.Equal(t, want, r.as(secret).Role)
 	}
 
-	events, _ := r.audit.List(audit.Query{})
+	events, _, _ := r.audit.List(audit.Query{})
 	for _, hidden := range []string{secret, session, phrase} {
 		require.NotContains(t, fmt.Sprintf("%s%v", r.records.Export("users"), events), hidden)
 	}

@@ -143,7 +143,7 @@ func TestRulesChangeAtomically(t *testing.T) {
 	r.refused(refusal.NotFound)(nil, r.DeleteRules(ctx, r.root, "ada", "", "*"))
 	require.NoError(t, r.DeleteRules(ctx, r.root, "ada", "Default", ""))
 	require.Equal(t, []string{"Custom Group:g* [Sub]"}, r.resources(""))
-	events, _ := r.audit.List(audit.Query{Kind: "rule", Name: "ada"})
+	events, _, _ := r.audit.List(audit.Query{Kind: "rule", Name: "ada"})
 	require.Len(t, events, 4)
 }
 

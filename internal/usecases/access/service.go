@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	accounts  = records.Table[account]("users")
+	accounts  = records.Table[account](admission.Users)
 	policies  = records.Table[admission.Policy](admission.Policies)
 	policyKey = "access"
 
@@ -34,7 +35,8 @@ type account struct {
 	Password string        `json:"password"` // its argon2id hash
 	Sessions []session     `json:"sessions,omitempty"`
 	Tokens   []storedToken `json:"tokens,omitempty"`
-	Subject  string        `json:"subject,omitempty"` // issuer and subject at the OpenID provider
+	Subject  string        `json:"subject,omitempty"`  // issuer and subject at the OpenID provider
+	SignedOn time.Time     `json:"signed_on,omitzero"` // the last time
 
 	// These are stored in the user's principal, and set only within upsert.
 	keys  []admission.Key
@@ -60,7 +62,11 @@ type Options struct {
 	Folder string                // the data folder, for [Service.Recover]
 	Settle func(context.Context) // waits briefly until all shards know that there are users, or know changed keys and rules
 	Spread func(context.Context) // waits briefly until all nodes know a changed account; may be nil
-	Log    *slog.Logger          // for failed sign-ins, which come at any rate, and short secrets
+	// Release takes from a user who is being removed what other services keep under the user's name. It may be nil.
+	Release func(ctx context.Context, c *broker.Caller, user string) error
+	// SignOnTime is how long the tokens and keys of a person last after the last single sign-on.
+	SignOnTime time.Duration
+	Log        *slog.Logger // for failed sign-ins, which come at any rate, and short secrets
 }
 
 // Service manages users and their credentials. Its methods check the caller's role, and make changes only on the leader.
@@ -139,6 +145,11 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 		}
 		// The policy's version guards the set of administrators against a write that is still under way.
 		writes = append(writes, policies.Put(policyKey, admission.Policy{Secured: true}).If(policy.Version))
+	}
+	if old.Value.Name != "" && a.Name == "" && s.opts.Release != nil { // first, so that a failure leaves nothing to a later user of the name
+		if err := s.opts.Release(ctx, c, old.Key); err != nil {
+			return err
+		}
 	}
 	if s.opts.Spread != nil {
 		defer s.opts.Spread(ctx)

@@ -9,8 +9,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
@@ -62,6 +65,7 @@ func (s *Service) SignOn(ctx context.Context, c *broker.Caller, p Person) (Sessi
 		change, err := s.adopt(a, u, p.Subject)
 		if err == nil {
 			a.addSession(x, c)
+			a.SignedOn = s.records.Now()
 		}
 		return change, err
 	})
@@ -133,13 +137,57 @@ func (s *Service) refuseWithoutRole(ctx context.Context, by *broker.Caller, know
 			if !a.SignOn || len(a.Sessions)+len(a.Tokens)+len(a.keys) == 0 {
 				return nil, refused
 			}
-			before := map[string]int{"sessions": len(a.Sessions), "tokens": len(a.Tokens), "keys": len(a.keys)}
-			a.Sessions, a.Tokens, a.keys = nil, nil, nil
-			return &audit.Change{Action: "sign out everywhere", Before: before}, nil
+			return a.endCredentials("sign out everywhere"), nil
 		})
 		if err != nil && !errors.Is(err, refused) {
 			return err
 		}
 	}
 	return refused
+}
+
+func (a *account) endCredentials(action string) *audit.Change {
+	before := map[string]int{"sessions": len(a.Sessions), "tokens": len(a.Tokens), "keys": len(a.keys)}
+	a.Sessions, a.Tokens, a.keys = nil, nil, nil
+	return &audit.Change{Action: action, Before: before}
+}
+
+// expiryPeriod is the time between two calls of [Service.ExpireCredentials].
+const expiryPeriod = 10 * time.Minute
+
+// Run calls [Service.ExpireCredentials] while this node leads, until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	for period.Sleep(ctx, expiryPeriod) {
+		if !s.broker.Leader().Here {
+			continue
+		}
+		if err := s.ExpireCredentials(ctx); err != nil && ctx.Err() == nil {
+			s.opts.Log.Warn("the credentials of people who no longer sign on are not ended yet; that is tried again", "error", err)
+		}
+	}
+	return nil
+}
+
+// ExpireCredentials ends the tokens and keys of people who have not signed on for Options.SignOnTime. The provider does not tell who has left.
+func (s *Service) ExpireCredentials(ctx context.Context) error {
+	isDue := func(a *account) bool { return a.SignOn && s.records.Past(a.SignedOn.Add(s.opts.SignOnTime)) }
+	server := &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: audit.Server}}
+	for row := range accounts.Ascend(s.records, "") {
+		if !isDue(&row.Value) || len(row.Value.Tokens)+len(s.copyOf(row.Key).keys) == 0 {
+			continue
+		}
+		err := s.update(ctx, server, row.Key, func(a *account) (*audit.Change, error) {
+			if a.SignedOn.IsZero() { // release 1.0 has not noted it
+				a.SignedOn = s.records.Now()
+			}
+			if !isDue(a) {
+				return nil, nil
+			}
+			return a.endCredentials("expire credentials"), nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

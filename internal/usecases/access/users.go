@@ -36,6 +36,9 @@ type User struct {
 	Limit limitconfig.Rate `json:"limit,omitzero" doc:"For the user's sends, and separately for the user's reads."`
 }
 
+// Former returns the name under which a removed user stays the owner of something. No user can have it.
+func Former(name string) string { return name + " (removed)" }
+
 // IsService reports whether the user is a program, which has keys and no password.
 func (u User) IsService() bool { return u.Role == admission.Service }
 

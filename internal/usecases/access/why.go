@@ -2,6 +2,7 @@ package access
 
 import (
 	"net/netip"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
@@ -22,7 +23,8 @@ type Question struct {
 // Explanation answers a [Question]: what the user's access key would be allowed to do while authentication is required.
 type Explanation struct {
 	admission.Verdict
-	Notes []string `json:"notes,omitempty" doc:"What else can change the outcome."`
+	SeesBodies *bool    `json:"sees_bodies,omitempty" doc:"Whether a person who has signed in sees the bodies of the topic. Only for Sub."`
+	Notes      []string `json:"notes,omitempty" doc:"What else can change the outcome."`
 }
 
 // Why returns the rules and applications that decide whether a user may perform an action.
@@ -51,6 +53,14 @@ func (s *Service) Why(c *broker.Caller, q Question) (e Explanation, err error) {
 		e.Verdict = admission.Verdict{Steps: []admission.Step{{Reason: "the user is disabled"}}}
 	case u.IsAdministrator():
 		e.Verdict = admission.Verdict{Allowed: true, Steps: []admission.Step{{Allowed: true, Reason: "administrators need no rule"}}}
+	}
+	if q.Topic != "" && strings.EqualFold(q.Action, "sub") && !u.IsService() && !u.Disabled {
+		session := broker.Identity{Protocol: admission.HTTP, User: u.Name, Role: u.Role, Addr: netip.AddrPortFrom(question.From, 0)}
+		refused := s.broker.AdmitBodies(&broker.Caller{Identity: session}, q.Topic)
+		e.SeesBodies = new(refused == nil)
+		if *e.SeesBodies != e.Allowed {
+			e.Notes = append(e.Notes, "that is the answer for a key; after signing in, "+u.Name+" "+map[bool]string{true: "sees", false: "does not see"}[*e.SeesBodies]+" the bodies of this topic")
+		}
 	}
 	if len(principal.Keys) == 0 {
 		e.Notes = append(e.Notes, u.Name+" has no key: `metaq access key create "+u.Name+"` makes one")

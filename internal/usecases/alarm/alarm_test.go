@@ -365,7 +365,7 @@ func TestRolesBadInputAndSecrets(t *testing.T) {
 			}
 		}
 		list, _ := w.Receivers(ann)
-		events, _ := w.opts.Broker.Audit.List(audit.Query{Limit: 10})
+		events, _, _ := w.opts.Broker.Audit.List(audit.Query{Limit: 10})
 		require.Len(t, events, 4)
 		shown, _ := json.Marshal([]any{list, events})
 		require.NotContains(t, string(shown), "hush")

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/broker/transfer/backups"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 )
 
@@ -214,4 +215,16 @@ func (s *Service) message(kind Kind, state State) *notify.Message {
 		Cluster: s.opts.Broker.Config().Cluster, Kind: string(kind), State: string(state), Meaning: info.Meaning, Next: info.Next, Link: s.link(),
 		Environment: s.environment(), Restored: backups.Restored(s.records).AwaitsRelease(),
 	}
+}
+
+// ReleaseReceiversOf takes the receivers from a user who is being removed. They still get the alarms of the applications that the user had.
+func (s *Service) ReleaseReceiversOf(ctx context.Context, user string) error {
+	var changes []records.Change
+	for row := range receivers.Ascend(s.opts.Broker.Records, "") {
+		if row.Value.Owner == user {
+			row.Value.Owner = access.Former(user)
+			changes = append(changes, receivers.Put(row.Key, row.Value).If(row.Version))
+		}
+	}
+	return s.opts.Broker.Records.WriteAll(ctx, changes...)
 }

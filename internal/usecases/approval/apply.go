@@ -45,6 +45,9 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		case a.live() && s.requireOwner(c, a) != nil:
 			return s.requireOwner(c, a)
 		case r.Kind == Producer, r.Kind == Subscription: // it has no configuration that could be overwritten
+		case r.Kind == Group && !exists && cmp.Or(a.Owner, r.Owner) != r.Owner && s.exists(Topic, message.DLQTopic(r.Name)):
+			return refusal.New(refusal.Conflict, "a deleted group %s has left dead letters, which are not for %s: choose another name, or have an operator run `metaq topic delete '%s'`",
+				r.Name, r.Owner, message.DLQTopic(r.Name))
 		case adopt && !exists:
 			return refusal.New(refusal.NotFound, "there is no %s %s to adopt: apply for a new one", r.Kind, r.Name)
 		case !adopt && exists && a.InForce() == nil:

@@ -208,7 +208,7 @@ func TestWhatNobodyAdoptsExpiresAfterAFullWarning(t *testing.T) {
 	r.pass(1)
 	require.Empty(t, r.Expiring())
 	require.ElementsMatch(t, append(system, "kept"), append(r.names(Topic), r.names(Group)...))
-	events, _ := r.b.Audit.List(audit.Query{Kind: "topic", Name: "forgotten"})
+	events, _, _ := r.b.Audit.List(audit.Query{Kind: "topic", Name: "forgotten"})
 	require.Equal(t, []string{"delete", "expire"}, []string{events[0].Action, events[1].Action})
 
 	require.NoError(t, r.send("P", "late"))

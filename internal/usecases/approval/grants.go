@@ -105,6 +105,8 @@ func (s *Service) checkRights(c *broker.Caller, old *Application, r *Request) *F
 		return nil
 	case entitled:
 		return &Finding{"rights", fmt.Sprintf("the rights would pass from %s to %s", inForce.Owner, r.Owner), "a request by " + inForce.Owner}
+	case !s.exists(r.Kind, r.Name):
+		return &Finding{"rights", r.Owner + " would get the retries or dead letters of a deleted group of that name", "a new name"}
 	}
 	return &Finding{"rights", fmt.Sprintf("%s would get the rights to a %s that exists already", r.Owner, r.Kind), "a new name"}
 }

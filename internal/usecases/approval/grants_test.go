@@ -220,3 +220,14 @@ func TestAReviewerDecidesOnAProducerGroupThatOthersUse(t *testing.T) {
 	require.Empty(t, r.is(Approved)(r.Approve(ctx, root, Producer, "shared", Verdict{})).Rights)
 	require.Zero(t, grants.Len(r.records))
 }
+
+func TestTheDeadLettersOfAnotherOwnerKeepTheNameOfTheirGroup(t *testing.T) {
+	r, ctx := newRig(t)
+	r.is(Approved)(r.Apply(ctx, ada, request(Group, "G", 1)))
+	require.NoError(t, r.send("P", "%DLQ%G"))
+	r.is(Ended)(r.End(ctx, ada, Group, "G"))
+	require.NoError(t, r.b.Admin(root).DeleteGroupOn(ctx, "G", "", true))
+	_, err := r.Apply(ctx, bob, request(Group, "G", 1))
+	require.ErrorContains(t, err, "has left dead letters, which are not for bob")
+	r.is(Approved)(r.Apply(ctx, ada, request(Group, "G", 1)))
+}

@@ -59,7 +59,7 @@ func TestRefusalsDoNotFlushTheAuditTrail(t *testing.T) {
 	r, ctx := newRig(t)
 	r.set(Environment{Mode: Open, Rules: []Rule{{Check: checkManual, Otherwise: refuse}}})
 	noted := func() int {
-		events, _ := r.b.Audit.List(audit.Query{Kind: "application"})
+		events, _, _ := r.b.Audit.List(audit.Query{Kind: "application"})
 		return len(events)
 	}
 	for range 30 {

@@ -43,7 +43,7 @@ func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at manage.
 
 // AuditBodyAccess audits that a caller is about to get message bodies, with one event for each topic, if bodies are restricted.
 func (m *Service) AuditBodyAccess(ctx context.Context, c *broker.Caller, messages ...Message) error {
-	if !m.catalog.Config().RestrictBodies {
+	if !m.catalog.RestrictsBodies() {
 		return nil
 	}
 	shown := map[string][]string{}
@@ -63,7 +63,7 @@ func (m *Service) AuditBodyAccess(ctx context.Context, c *broker.Caller, message
 // auditStreamRead audits access to message bodies by a stream, once a minute.
 func (m *Service) auditStreamRead(ctx context.Context, c *broker.Caller, topic string, messages []Message) error {
 	shown := slices.ContainsFunc(messages, func(one Message) bool { return !one.Hidden })
-	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.ReadAuditIsDue(c, topic) {
+	if !shown || !m.catalog.RestrictsBodies() || !m.catalog.Audit.ReadAuditIsDue(c, topic) {
 		return nil
 	}
 	return m.manage.Audit(ctx, c, audit.BodyAccess(topic, nil))

@@ -42,7 +42,7 @@ type Message struct {
 	Body        string            `json:"body,omitempty" doc:"If it is UTF-8."`
 	BodyBase64  []byte            `json:"body_base64,omitempty" doc:"If it is not."`
 	BodyGBK     string            `json:"body_gbk,omitempty" doc:"The text of body_base64, if that looks like GBK. Only searches and lookups have it."`
-	Hidden      bool              `json:"hidden,omitempty" doc:"The body and the user properties are left out, because of the setting restrict-bodies."`
+	Hidden      bool              `json:"hidden,omitempty" doc:"The body and the user properties are left out, because the caller may not consume the message."`
 	State       letters.State     `json:"state,omitempty" enum:"new,resent,dismissed" doc:"Of a dead letter, in the routes for those and for one position."`
 }
 

@@ -129,6 +129,9 @@ func (q *Scan) at(s manage.Shard) (*admin.Scan, error) {
 }
 
 func (q *Scan) wants(s manage.Shard, r *message.Record) bool {
+	if q.SQL+q.Body != "" && s.Admin(s.Caller).CheckBody(r) != nil { // a match would reveal what is hidden
+		return false
+	}
 	for name, want := range q.Equal {
 		if want != "" && manage.Property(r, name) != want {
 			return false

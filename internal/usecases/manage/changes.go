@@ -13,9 +13,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-var changesOp = DefineRead("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], _ error) {
-	page.Items, page.Next = s.Audit.List(q)
-	return page, nil
+var changesOp = DefineRead("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], err error) {
+	page.Items, page.Next, err = s.Audit.List(q)
+	return page, err
 })
 
 // Changes lists the audit trails of all shards as one, newest first.
@@ -39,11 +39,11 @@ type changeQuery struct {
 }
 
 var changeOp = DefineRead("change", func(_ context.Context, s Shard, q changeQuery) (audit.Event, error) {
-	e, ok := s.Audit.Get(q.ID, q.Personal)
-	if !ok {
-		return e, noChange(q.ID)
+	e, ok, err := s.Audit.Get(q.ID, q.Personal)
+	if !ok && err == nil {
+		err = noChange(q.ID)
 	}
-	return e, nil
+	return e, err
 })
 
 func noChange(id string) error {

@@ -64,6 +64,8 @@ type Options struct {
 	Spool func() sample.Spool
 	// History reports the size of the files with the history of the charts, and the errors of the disk. It may be nil.
 	History func() (diskBytes, errors int64)
+	// LostAuditCopies counts the events that audit-file or audit-topic has not got. It may be nil.
+	LostAuditCopies func() int64
 	// Version and Started describe the process.
 	Version string
 	Started time.Time

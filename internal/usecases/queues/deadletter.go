@@ -60,7 +60,7 @@ func (d *Delivery) dead(reason Reason, now int64) *Message {
 	m.Deaths, m.Expiration, m.Properties = slices.Insert(earlier, 0, death), nil, withoutServerProperties(m.Properties)
 	m.Exchange = to.Exchange
 	if to.RoutingKey != nil {
-		m.RoutingKey, m.FurtherKeys, m.OpenKeys = *to.RoutingKey, nil, 0
+		m.RoutingKey, m.FurtherKeys, m.OpenKeys, m.sealedKeys = *to.RoutingKey, nil, 0, ""
 	}
 	return &m
 }
@@ -119,6 +119,7 @@ func (s *Service) publishDead(ctx context.Context, list []discarded) []error {
 	stale := s.opts.AwaitCurrent(ctx)
 	for i, d := range list {
 		m := d.dead(d.reason, s.now())
+		m.FurtherKeys = slices.Concat(m.FurtherKeys, s.opts.Graph.Unseal(m.sealedKeys))
 		var err error
 		if copies[i], err = r.copies(m, false); !refusal.Is(err, refusal.NotFound) {
 			errs[i] = err

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -179,7 +180,11 @@ func (s *Service) delete(ctx context.Context, c *broker.Caller, r *deleteRequest
 	}
 	err := q.checkOwner(r.Connection)
 	if err == nil && !q.Exclusive {
-		err = s.opts.Routing.AdmitRemoval(c, admission.Topic.Named(q.Topic), q.Creator.User)
+		declaredBy := q.Creator.User
+		if !s.opts.Routing.CreatorOf(c).Since.Equal(q.Creator.Since) { // the caller may have the name of a removed user
+			declaredBy = access.Former(declaredBy)
+		}
+		err = s.opts.Routing.AdmitRemoval(c, admission.Topic.Named(q.Topic), declaredBy)
 	}
 	if err == nil && r.IfUnused && s.usage.consumers(s.control.Leader().Term, q) > 0 {
 		err = refusal.New(refusal.Conflict, "queue '%s' in vhost '%s' in use", q.Name, q.Host)

@@ -12,9 +12,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// propertyWaited has [Message.Waited]. Part of the on-disk format.
-const propertyWaited = OwnPrefix + "WAITED"
-
 // newTimer returns the copy that waits for a delayed exchange. Package forwarder routes it when it is due.
 func (r *router) newTimer(m *Message, d *graph.Delay) (*routedCopy, error) {
 	if limit := r.s.control.Config().MaxTimer.Milliseconds(); d.Millis > limit {
@@ -49,11 +46,11 @@ func (r *router) timerDestination() *destination {
 // timerProperties returns the properties with which a message waits. Its delay is negative there, so that no exchange delays it again.
 func (m *Message) timerProperties(d *graph.Delay) []byte {
 	ms := strconv.FormatInt(d.Millis, 10)
-	properties := message.AppendWithout(nil, m.appendProperties(nil), graph.DelayHeader, propertyWaited)
-	for _, p := range [][2]string{{graph.DelayHeader, "-" + ms}, {propertyWaited, ms}, {message.PropertyTimerDelayMs, ms}} {
+	properties := message.AppendWithout(nil, m.appendProperties(nil), graph.DelayHeader, sending.PropertyWaited)
+	for _, p := range [][2]string{{graph.DelayHeader, "-" + ms}, {sending.PropertyWaited, ms}, {message.PropertyTimerDelayMs, ms}} {
 		properties = message.AppendProperty(properties, p[0], p[1])
 	}
-	way := routed.Delayed{Exchange: d.Exchange, FurtherTags: m.FurtherKeys, FurtherHeaders: m.FurtherHeaders, Priority: m.Priority}
+	way := routed.Delayed{Exchange: d.Exchange, FurtherTags: m.unsealedKeys(), SealedTags: m.sealedKeys, FurtherHeaders: m.FurtherHeaders, Priority: m.Priority}
 	return way.AppendTo(properties)
 }
 

@@ -15,14 +15,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The properties in which a stored message has the fields of [Message]. Its routing key is its tag if a tag can hold it. Part of the on-disk format.
+// The properties in which a stored message has those fields of [Message] that its sender chooses. Its routing key is its tag if a tag can hold it. Part of the on-disk format.
 const (
-	propertyExchange   = OwnPrefix + "EXCHANGE"    // escaped as in a URL
-	propertyRoutingKey = OwnPrefix + "ROUTING_KEY" // likewise
+	propertyRoutingKey = OwnPrefix + "ROUTING_KEY" // escaped as in a URL
 	propertyExpiration = OwnPrefix + "EXPIRATION"  // ms
 	propertyPriority   = OwnPrefix + "PRIORITY"
-	propertyDeaths     = OwnPrefix + "DEATHS"       // JSON
-	propertyKeys       = OwnPrefix + "FURTHER_KEYS" // as the query of a URL, with the names open and blind
 )
 
 // OwnPrefix begins the names of MetaQ's own properties.
@@ -33,6 +30,7 @@ type Message struct {
 	Exchange, RoutingKey string
 	FurtherKeys          []string // by which it is routed too
 	OpenKeys             int      // how many of the first FurtherKeys consumers may see
+	sealedKeys           string   // the other FurtherKeys, as they are stored
 	FurtherHeaders       []string // the names of headers that are not among Properties; they are not stored
 	Expiration           *int64   // ms
 	Priority             uint8
@@ -46,7 +44,7 @@ type Message struct {
 
 // IsUserProperty reports whether a property of this name means nothing to the server.
 func IsUserProperty(name []byte) bool {
-	return !sending.Reserved(name) && !sending.DirectsDelivery(name) && !bytes.HasPrefix(name, []byte(OwnPrefix))
+	return !sending.Reserved(name) && !sending.DirectsDelivery(name) && !sending.Vouched(name) && !bytes.HasPrefix(name, []byte(OwnPrefix))
 }
 
 // appendProperties appends all properties of the stored message, with a new unique key.
@@ -57,7 +55,7 @@ func (m *Message) appendProperties(dst []byte) []byte {
 	} else {
 		dst = message.AppendProperty(dst, message.PropertyTags, m.RoutingKey)
 	}
-	dst = message.AppendProperty(dst, propertyExchange, url.PathEscape(m.Exchange))
+	dst = message.AppendProperty(dst, sending.PropertyExchange, url.PathEscape(m.Exchange))
 	if m.Expiration != nil {
 		dst = message.AppendProperty(dst, propertyExpiration, strconv.FormatInt(*m.Expiration, 10))
 	}
@@ -66,10 +64,14 @@ func (m *Message) appendProperties(dst []byte) []byte {
 	}
 	if len(m.Deaths) > 0 {
 		text, _ := json.Marshal(m.Deaths) // it has only plain types
-		dst = message.AppendProperty(dst, propertyDeaths, string(text))
+		dst = message.AppendProperty(dst, sending.PropertyDeaths, string(text))
 	}
 	if len(m.FurtherKeys) > 0 {
-		dst = message.AppendProperty(dst, propertyKeys, url.Values{"open": m.FurtherKeys[:m.OpenKeys], "blind": m.FurtherKeys[m.OpenKeys:]}.Encode())
+		keys := url.Values{"open": m.FurtherKeys[:m.OpenKeys], "blind": m.unsealedKeys()[m.OpenKeys:]}
+		if m.sealedKeys != "" {
+			keys.Set("sealed", m.sealedKeys)
+		}
+		dst = message.AppendProperty(dst, sending.PropertyFurtherKeys, keys.Encode())
 	}
 	return append(dst, m.Properties...)
 }
@@ -85,7 +87,7 @@ func messageOf(q *Queue, r *message.Record) Message {
 			m.RoutingKey, hasKey = string(value), true
 		case propertyRoutingKey:
 			m.RoutingKey, hasKey = unescape(value), true
-		case propertyExchange:
+		case sending.PropertyExchange:
 			m.Exchange = unescape(value)
 		case propertyExpiration:
 			if ms, err := strconv.ParseInt(string(value), 10, 64); err == nil && ms >= 0 {
@@ -94,16 +96,17 @@ func messageOf(q *Queue, r *message.Record) Message {
 		case propertyPriority, message.PropertyPriority:
 			n, _ := strconv.ParseUint(string(value), 10, 8)
 			m.Priority = uint8(n)
-		case propertyWaited:
+		case sending.PropertyWaited:
 			m.Waited, _ = strconv.ParseInt(string(value), 10, 64)
-		case propertyDeaths:
+		case sending.PropertyDeaths:
 			m.Deaths = parseDeaths(value)
-		case propertyKeys:
+		case sending.PropertyFurtherKeys:
 			keys, _ := url.ParseQuery(string(value))
 			m.FurtherKeys, m.OpenKeys = slices.Concat(keys["open"], keys["blind"]), len(keys["open"])
+			m.sealedKeys = keys.Get("sealed")
 		}
 	}
-	if !hasKey && m.Exchange == "" && len(m.FurtherKeys) == 0 { // another protocol has sent it
+	if !hasKey && m.Exchange == "" && len(m.FurtherKeys) == 0 && m.sealedKeys == "" { // another protocol has sent it
 		m.RoutingKey = q.Name
 	}
 	return m
@@ -118,7 +121,7 @@ func unescape(value []byte) string {
 func withoutServerProperties(properties []byte) (kept []byte) {
 	for name, value := range message.Properties(properties) {
 		switch string(name) {
-		case propertyExchange, propertyRoutingKey, propertyExpiration, propertyPriority, propertyDeaths, propertyKeys, message.PropertyBinding:
+		case sending.PropertyExchange, propertyRoutingKey, propertyExpiration, propertyPriority, sending.PropertyDeaths, sending.PropertyFurtherKeys, message.PropertyBinding:
 		case message.PropertyKeys, message.PropertyTraceContext:
 			kept = message.AppendProperty(kept, string(name), string(value))
 		default:

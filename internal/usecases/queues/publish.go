@@ -68,6 +68,9 @@ func (r Routed) IsEmpty() bool { return len(r.copies) == 0 && r.err == nil }
 
 // Route finds the destinations of a message, and stores nothing. The result refers to the message's body.
 func (p *Publisher) Route(m *Message) (Routed, error) {
+	if err := p.router.s.sealBlindKeys(p.ctx, m); err != nil {
+		return Routed{err: err}, nil
+	}
 	stale := p.router.s.opts.AwaitCurrent(p.ctx)
 	copies, err := p.router.copies(m, true)
 	if !mayUse(len(copies) > 0, stale) {
@@ -91,7 +94,7 @@ func (p *Publisher) Publish(r Routed, done func(error)) {
 			c.Err = cmp.Or(c.Err, p.reserve(c))
 		}
 		p.gateway.Publish(&c.Outgoing, func() {
-			if p.onBlocked != nil && lacksSpace(c.Err) {
+			if p.onBlocked != nil && refusal.LacksSpace(c.Err) {
 				p.awaitSpace(c)
 			}
 			first = cmp.Or(first, c.finish(p.router.s))
@@ -105,8 +108,6 @@ func (p *Publisher) Publish(r Routed, done func(error)) {
 	}
 }
 
-func lacksSpace(err error) bool { return err != nil && refusal.Of(err).Detail == refusal.NoSpace }
-
 // awaitSpace repeats a copy until the disk takes it. It gives up when other requests need memory, which the waiting messages hold.
 func (p *Publisher) awaitSpace(c *routedCopy) {
 	p.blocked.Lock()
@@ -114,7 +115,7 @@ func (p *Publisher) awaitSpace(c *routedCopy) {
 	defer p.onBlocked(nil)
 	again := []*gateway.Outgoing{&c.Outgoing}
 	p.session.SendAll(p.ctx, again) // an earlier copy may have waited already
-	for lacksSpace(c.Err) && p.onBlocked(c.Err) && !p.router.s.opts.Gateway.Memory().Scarce() && period.Sleep(p.ctx, spacePause) {
+	for refusal.LacksSpace(c.Err) && p.onBlocked(c.Err) && !p.router.s.opts.Gateway.Memory().Scarce() && period.Sleep(p.ctx, spacePause) {
 		p.session.SendAll(p.ctx, again)
 	}
 }

@@ -64,6 +64,7 @@ func New(o Options) *Service {
 	s.handleTurns()
 	s.handleSizes()
 	s.handleTrims()
+	s.handleSeal()
 	return s
 }
 

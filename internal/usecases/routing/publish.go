@@ -127,9 +127,14 @@ func (s *Service) checkPublished(o *messaging.Outgoing) ([]byte, error) {
 	if o.Body == nil && o.BodyBase64 == nil {
 		return nil, invalid(`it has no body: give it body or body_base64, or "body": "" for an empty message`)
 	}
-	for name := range o.Properties {
+	given := o.Properties
+	o.Properties = map[string]string{}
+	for name, value := range given {
 		if sending.LeadsElsewhere([]byte(name)) {
 			return nil, invalid("the property %s would lead the copies elsewhere than to their destinations", name)
+		}
+		if kept := sending.Unvouched(name, []byte(value)); len(kept) > 0 || value == "" { // a binding vouches for its copies
+			o.Properties[name] = string(kept)
 		}
 	}
 	return o.Check(s.control.Config().MaxMessageBytes)

@@ -25,7 +25,7 @@ func New() *cobra.Command {
 }
 
 const afterInit = `From now on people sign in: metaq login %s
-Until "metaq access enable", the classic protocol accepts administration without a login, but only from loopback and classic-admin-from.
+Until authentication is required ("metaq access enable"), the classic protocol accepts administration without a login, but only from loopback and classic-admin-from.
 Sending and consuming stay open until then to every classic client that can reach the server; over HTTP they need a token or key.`
 
 func newInit() *cobra.Command {

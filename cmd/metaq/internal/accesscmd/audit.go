@@ -33,6 +33,7 @@ func newAuditList(name, path string) *cobra.Command {
 		Example: fmt.Sprintf("  metaq %[1]s topic orders\n  metaq %[1]s --user team-shop --output json", path),
 	}
 	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
+	class := cmd.Flags().String("class", "", "only this `CLASS` of events: changes, reads (of bodies) or routine (of clients)")
 	id := cmd.Flags().String("id", "", "show only the change with this `ID`, in full")
 	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {
 		if *id != "" {
@@ -43,6 +44,9 @@ func newAuditList(name, path string) *cobra.Command {
 		}
 		args := append(c.Args, "", "")
 		q := url.Values{"kind": args[:1], "name": args[1:2], "user": {*user}}
+		if *class != "" {
+			q.Set("class", *class)
+		}
 		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE", "ID"}, func(e audit.Event) []any {
 			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.ShownName()), cell(difference(e.Before, e.After)), e.ID}
 		})

@@ -106,6 +106,7 @@ func (f *benchFlags) target(r admin.Route, write bool) bench.Target {
 		Topic: r.Topic, TLS: f.server.TLS(), Endpoints: f.endpoints(),
 		Credentials: protocol.Credentials{AccessKey: login.AccessKey, SecretKey: login.SecretKey, SecurityToken: login.Token},
 	}
+	t.OnlyLoopback = login.Token != "" && f.server.ExposesSecrets()
 	if login.AccessKey != "" { // otherwise a server that requires no authentication would not verify the signatures
 		t.Credentials.SecurityToken = protocol.EnforceKey
 	}

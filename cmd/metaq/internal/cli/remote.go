@@ -72,6 +72,9 @@ func (r *Remote) Login() Login { return r.login }
 // TLS returns the TLS configuration of the running command, or nil for plain text.
 func (r *Remote) TLS() *tls.Config { return r.tls }
 
+// ExposesSecrets reports whether the running command must keep secrets from all connections beyond loopback.
+func (r *Remote) ExposesSecrets() bool { return r.tls == nil && !r.trust.PlainSecrets }
+
 // HasLogin reports whether the running command has a credential, which may be a client certificate.
 func (r *Remote) HasLogin() bool { return r.login != Login{} || r.trust.CertFile != "" }
 
@@ -162,6 +165,7 @@ func (r *Remote) use(c Context) (err error) {
 func (r *Remote) client(address string, classic bool) apiclient.Client {
 	return apiclient.Client{
 		Address: address, Timeout: r.Timeout, TLS: r.tls, Classic: classic, Token: r.login.Token, AccessKey: r.login.AccessKey, SecretKey: r.login.SecretKey,
+		AllowPlainSecrets: r.trust.PlainSecrets,
 	}
 }
 
@@ -176,7 +180,7 @@ func (r *Remote) Run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.C
 func (r *Remote) run(ctx context.Context, cmd *cobra.Command, fn func(ctx context.Context, c *admin.Client) error) error {
 	c, err := admin.Connect(ctx, strings.Join(r.addresses.HostPorts(), ";"), admin.Options{
 		Timeout: r.Timeout, TLS: r.tls, Token: r.login.Token, AccessKey: r.login.AccessKey, SecretKey: r.login.SecretKey, EnforceKey: true,
-		Note: func(text string) { Done(cmd, "note: %s", text) },
+		AllowPlainSecrets: r.trust.PlainSecrets, Note: func(text string) { Done(cmd, "note: %s", text) },
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -192,7 +196,7 @@ func (r *Remote) run(ctx context.Context, cmd *cobra.Command, fn func(ctx contex
 	} else if errors.Is(err, remoting.ErrClosed) && r.addresses[0].Scheme != "" {
 		err = fmt.Errorf("%w\nthis command uses the classic protocol, which an HTTP proxy does not pass on: name a port of the server itself", err)
 	}
-	return errors.Join(err, c.Close())
+	return errors.Join(ExplainPlainText(err), c.Close())
 }
 
 // starting names the servers that are starting, if that may be the cause of an error. They do not answer the classic protocol.

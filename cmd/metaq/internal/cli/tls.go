@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/internal/transport/certificate"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 )
 
 // Trust reports whether a command uses TLS, how it verifies the server, and which certificate it shows.
@@ -20,15 +21,33 @@ type Trust struct {
 	CA       string `json:"tls_ca,omitempty"`        // PEM; empty: the system's authorities
 	CertFile string `json:"tls_cert_file,omitempty"` // a path, because client certificates are renewed
 	KeyFile  string `json:"tls_key_file,omitempty"`
+
+	PlainSecrets bool `json:"allow_plain_secrets,omitempty"`
 }
 
 type tlsFlags struct {
-	prefix                    string // of the flags' names
-	on, insecure              bool
-	caFile, certFile, keyFile string
+	prefix                     string // of the flags' names
+	on, insecure, plainSecrets bool
+	caFile, certFile, keyFile  string
 }
 
-func (f *tlsFlags) add(cmd *cobra.Command) { f.addFor(cmd, "the server") }
+func (f *tlsFlags) add(cmd *cobra.Command) {
+	f.addFor(cmd, "the server")
+	PlainSecretsVar(cmd, &f.plainSecrets)
+}
+
+// PlainSecretsVar adds the flag that lets secrets travel without TLS.
+func PlainSecretsVar(cmd *cobra.Command, allow *bool) {
+	cmd.Flags().BoolVar(allow, "allow-plain-secrets", false, "send passwords, tokens and secrets without TLS beyond loopback, although others on the network can read them")
+}
+
+// ExplainPlainText adds the next step to the error of a secret that was not sent.
+func ExplainPlainText(err error) error {
+	if errors.Is(err, secrecy.ErrPlainText) {
+		return fmt.Errorf("%w; use TLS, or accept that others can read it with --allow-plain-secrets", err)
+	}
+	return err
+}
 
 func (f *tlsFlags) addFor(cmd *cobra.Command, server string) {
 	set, name := cmd.Flags(), f.prefix+"tls"
@@ -55,6 +74,7 @@ func TLSFlags(cmd *cobra.Command, prefix, server string) func() (*tls.Config, er
 
 // apply overrides the TLS settings of a saved context with the flags.
 func (f *tlsFlags) apply(t Trust) (_ Trust, err error) {
+	t.PlainSecrets = t.PlainSecrets || f.plainSecrets
 	if f.on || f.insecure || f.caFile != "" {
 		t.TLS, t.Insecure, t.CA = true, f.insecure, ""
 	}
@@ -103,6 +123,9 @@ func (t Trust) configFor(prefix string) (*tls.Config, error) {
 
 // explainConnection adds the next step to the error of a connection.
 func (t Trust) explainConnection(err error, server string) error {
+	if errors.Is(err, secrecy.ErrPlainText) {
+		return ExplainPlainText(err)
+	}
 	hint := "is " + server + " running there? --server says where, or else $METAQ_SERVER, $NAMESRV_ADDR or the saved login"
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		hint = "use an address that a valid certificate names, and give its authority with --tls-ca; for a self-signed one, use --tls-insecure"

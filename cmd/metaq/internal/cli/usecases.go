@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/secrecy"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
@@ -120,7 +121,7 @@ func (u *UseCases) unlessAbsent(err error) error {
 		return nil
 	case Forbidden(err): // the caller may still have a right to RocketMQ's requests
 		return nil
-	case answered, u.names != nil:
+	case answered, u.names != nil, errors.Is(err, secrecy.ErrPlainText):
 		return err
 	}
 	return nil // the broker is down or no MetaQ server; client/admin reports that if the command needs it
@@ -160,7 +161,7 @@ func transient(err error) bool {
 	if e, ok := errors.AsType[*apiclient.ClassicError](err); ok {
 		return e.Code != protocol.RespRequestCodeNotSupported && e.Code != protocol.RespNoPermission // older nodes give no detail
 	}
-	return true
+	return !errors.Is(err, secrecy.ErrPlainText)
 }
 
 // notExecuted reports whether a transient error proves that the request has changed nothing.

@@ -108,6 +108,8 @@ func newComparison(
 	topics, groups := addFilterFlags(cmd, "topics", mirrorcheck.ExcludedTopics), addFilterFlags(cmd, "groups", mirrorcheck.ExcludedGroups)
 	var c mirrorcheck.Comparison
 	var timeout time.Duration
+	var plainSecrets bool
+	cli.PlainSecretsVar(cmd, &plainSecrets)
 	cmd.Flags().BoolVar(&c.Full, "full", false, fmt.Sprintf("read all records, not only the newest %d of each partition", mirrorcheck.Sample))
 	cli.DurationVar(cmd.Flags(), &timeout, "timeout", foreignTime, "how long each request may take")
 	cmd.Args = cli.Args(cobra.NoArgs)
@@ -123,6 +125,7 @@ func newComparison(
 		if err != nil {
 			return err
 		}
+		source.AllowPlainSecrets, target.AllowPlainSecrets = plainSecrets, plainSecrets
 		if c.Topics, err = topics(); err != nil {
 			return err
 		}
@@ -131,11 +134,11 @@ func newComparison(
 		}
 		return cli.Interruptible(cmd, func(ctx context.Context) (err error) {
 			if c.Source, err = mirrorcheck.Open(ctx, source); err != nil {
-				return from.explain(err)
+				return from.explain(cli.ExplainPlainText(err))
 			}
 			defer c.Source.Close()
 			if c.Target, err = mirrorcheck.Open(ctx, target); err != nil {
-				return to.explain(err)
+				return to.explain(cli.ExplainPlainText(err))
 			}
 			defer c.Target.Close()
 			line := cli.NewStatusLine(cmd)

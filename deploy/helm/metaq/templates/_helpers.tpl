@@ -61,6 +61,22 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{/* Not empty if the nodes refuse secrets without TLS. Clients may depend on the former default, so an upgrade does not change it unasked. */}}
+{{- define "metaq.refusesPlainSecrets" -}}
+{{- $allow := .Values.tls.allowPlainSecrets -}}
+{{- if eq .Values.tls.mode "disabled" -}}
+{{- if eq (toString $allow) "false" }}{{ fail "tls.allowPlainSecrets=false needs TLS: change tls.mode" }}{{ end -}}
+{{- else if kindIs "bool" $allow -}}
+{{- if not $allow }}true{{ end -}}
+{{- else if and .Values.authentication (eq .Values.tls.mode "permissive") -}}
+{{- $running := dig "data" "metaq.yaml" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "metaq.name" .)) | fromYaml -}}
+{{- if and (get $running "require-authentication") (ne (toString (get $running "tls-mode")) "enforcing") (not (hasKey $running "allow-plain-secrets")) -}}
+{{- fail "clients may send passwords, tokens and secrets without TLS now: set tls.allowPlainSecrets=false to refuse those, or true to go on serving them" -}}
+{{- end -}}
+true
+{{- end -}}
+{{- end }}
+
 {{/* The configuration file. */}}
 {{- define "metaq.settings" -}}
 {{- $settings := dict
@@ -74,6 +90,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if ne .Values.tls.mode "disabled" -}}
 {{- $_ := set $settings "tls-cert-file" "/etc/metaq/tls/tls.crt" -}}
 {{- $_ := set $settings "tls-key-file" "/etc/metaq/tls/tls.key" -}}
+{{- end -}}
+{{- if include "metaq.refusesPlainSecrets" . -}}
+{{- $_ := set $settings "allow-plain-secrets" false -}}
 {{- end -}}
 {{- if .Values.kafka -}}
 {{- $_ := set $settings "kafka-port" 9092 -}}

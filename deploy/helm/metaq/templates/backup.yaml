@@ -33,6 +33,8 @@ spec:
                 - --keep={{ $backup.keep }}
                 {{- if $tls }}
                 - --tls-ca=/etc/metaq/tls/ca.crt
+                {{- else }}
+                - --allow-plain-secrets
                 {{- end }}
               env:
                 - {name: METAQ_ACCESS_KEY, value: {{ quote $backup.user }} }

@@ -82,7 +82,9 @@ func (p *Picker) Pick(q *Scan) (next message.QueueOffset, err error) {
 }
 
 // needsRecords reports whether records have to be read to select messages.
-func (q *Scan) needsRecords() bool { return !q.Filter.All() || q.Claim != nil }
+func (q *Scan) needsRecords() bool { return !q.Filter.All() || q.Claim != nil || q.mayOutlive() }
+
+func (q *Scan) mayOutlive() bool { return store.KeepsWaitingMessages(q.Queue.Topic().Name) }
 
 // Bytes returns the limit of the total size of a pull's records.
 func (q *Scan) Bytes(c *config.Config) int {
@@ -272,7 +274,10 @@ func (c *chosen) candidates(run []int, from int) (n, next int) {
 // match reads the records of a run and selects those that match. If the scan has to stop (the answer is full, the budget is spent, or an
 // error occurred), end is the number of examined entries; otherwise it is negative.
 func (c *chosen) match(run []int, hot bool) (end int, err error) {
-	p := c.picker
+	p, mayOutlive := c.picker, c.wanted.mayOutlive()
+	if mayOutlive && hot {
+		return run[0], store.ErrCold
+	}
 	p.run = p.run[:0]
 	for _, i := range run {
 		p.run = append(p.run, c.found[i])
@@ -289,8 +294,16 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 		if err != nil {
 			return i, fmt.Errorf("record at %d: %w", c.found[i].Position, err)
 		}
+		raw := rest[:size]
 		rest = rest[size:]
 		wanted := q.Filter.MatchProperties(r.Properties)
+		if wanted && mayOutlive {
+			deleted, err := p.outlivesItsMessage(raw)
+			if err != nil {
+				return i, err
+			}
+			wanted = !deleted
+		}
 		if split {
 			v := q.decide(c.found[i].Offset, r.Properties, wanted)
 			if q.LeftToOther, wanted = v == StopBefore, v == Deliver; q.LeftToOther {
@@ -306,6 +319,14 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 		}
 	}
 	return -1, nil
+}
+
+func (p *Picker) outlivesItsMessage(raw []byte) (bool, error) {
+	var r message.Record
+	if _, err := r.Parse(raw); err != nil {
+		return false, err
+	}
+	return p.store.OutlivesItsMessage(&r)
 }
 
 // isForRival reports whether a message matches another member's filter, so that a pop leaves it to that member.

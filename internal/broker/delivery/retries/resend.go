@@ -83,7 +83,7 @@ func (c *letterCopy) add(pass *sending.Pass, u *letters.Update) error {
 
 // prepare reads a dead letter, and makes its copy and the topic for that.
 func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, pos message.Position) (c letterCopy, err error) {
-	_, rec, err := s.store.RecordAt(pos)
+	_, rec, err := s.store.HeldRecordAt(pos)
 	if err != nil {
 		return c, err
 	}

@@ -99,7 +99,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if retry.Perm&config.PermWrite == 0 {
 		return refusal.New(refusal.NoPermission, "the topic[%s] sending message is forbidden", retry.Name)
 	}
-	_, rec, err := s.store.RecordAt(r.Position)
+	_, rec, err := s.store.HeldRecordAt(r.Position)
 	if err != nil {
 		return refusal.New(refusal.Internal, "look message by offset failed, %d", r.Position)
 	}

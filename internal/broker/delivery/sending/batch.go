@@ -75,6 +75,10 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		}
 		var info scanned
 		info.read(props)
+		if info.vouched && p.cannotVouch(r) {
+			props = unvouched(r, props)
+			info = scan(props)
+		}
 		if info.half {
 			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
 		}

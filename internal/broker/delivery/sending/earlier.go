@@ -82,8 +82,8 @@ func numberIn(props []byte, name string) int64 {
 
 // brokerEditedProperties are the properties that a send may add or remove, besides those of delays. If one is missing here, messages are
 // stored twice.
-var brokerEditedProperties = slices.Concat(informative, []string{
-	message.PropertyUniqueKey, message.PropertyPopReceipt, message.PropertyMultiQueueOffset, message.PropertyPriority,
+var brokerEditedProperties = slices.Concat(informative, vouchedProperties, []string{
+	message.PropertyUniqueKey, message.PropertyMultiQueueOffset, message.PropertyPriority,
 })
 
 // digest hashes the parts of a message that a send leaves unchanged.
@@ -109,6 +109,9 @@ func (e *Earlier) digest(topic []byte, flag, reconsumed int32, body, props []byt
 	write(group)
 	write(body)
 	for name, value := range message.Properties(props) {
+		if string(name) == PropertyAMQP {
+			value = withoutUserID(value)
+		}
 		if !slices.Contains(brokerEditedProperties, string(name)) && !(retry && string(name) == message.PropertyDelayLevel) {
 			write(name)
 			write(value)

@@ -25,7 +25,7 @@ func (p *Pass) lightsOf(r *Request, body []byte, props *[]byte, info *scanned, d
 		*info = scan(*props)
 	}
 	names := (*props)[info.lightsAt : info.lightsAt+info.lightsLen]
-	if err := p.admitLite(r, d, names, body); err != nil {
+	if err := p.admitLights(r, d, names, body); err != nil {
 		return nil, err
 	}
 	return p.lights(names, r.internal)

@@ -51,7 +51,10 @@ func pinned(name []byte) bool {
 }
 
 // split returns the stored form of a message whose properties do not fit. ErrCold: the data format has to be raised.
-func (p *Pass) split(body, props []byte) (storedBody, storedProps []byte, err error) {
+func (p *Pass) split(r *Request, body, props []byte) (storedBody, storedProps []byte, err error) {
+	if p.cannotVouch(r) { // no later scan sees what goes into the body
+		props = unvouched(r, props)
+	}
 	storedBody, storedProps = overflow.Split(body, props, pinned)
 	switch limit := p.tx.Config.MaxMessageBytes; {
 	case len(storedProps) > message.MaxProperties:
@@ -69,7 +72,7 @@ func (p *Pass) split(body, props []byte) (storedBody, storedProps []byte, err er
 func (p *Pass) splitOne(r *Request) (_ *Request, err error) {
 	own := *r
 	own.LargeProperties, own.lean, own.keyless = false, false, false
-	own.Body, own.Properties, err = p.split(r.Body, r.Properties)
+	own.Body, own.Properties, err = p.split(r, r.Body, r.Properties)
 	return &own, err
 }
 
@@ -77,7 +80,7 @@ func (p *Pass) splitOne(r *Request) (_ *Request, err error) {
 func (p *Pass) storedMember(r *Request, body, props []byte) (storedBody, storedProps []byte, err error) {
 	switch {
 	case len(props) > message.MaxProperties && r.LargeProperties:
-		return p.split(body, props)
+		return p.split(r, body, props)
 	case overflow.Has(body, props) && !r.internal:
 		return nil, nil, errForgedOverflow
 	}

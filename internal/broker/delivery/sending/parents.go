@@ -12,19 +12,23 @@ import (
 
 // A message that names a lite topic of another topic belongs to that parent too, so the parent's guards apply as they do to a send to it.
 
-// admitLite applies the guards of the other topics whose lite topics are among the light queues that a message for d names.
-func (p *Pass) admitLite(r *Request, d *destination, names, body []byte) error {
-	if p.sender == nil || r.lean || bytes.IndexByte(names, '$') < 0 { // a lean request is encoded for the second time
+// admitLights checks the right to the light queues that a message for d names. For a lite topic it applies the guards of the parent.
+func (p *Pass) admitLights(r *Request, d *destination, names, body []byte) error {
+	if p.sender == nil || r.lean { // a lean request is encoded for the second time
 		return nil
 	}
 	first := len(p.parents)
 	for name := range bytes.SplitSeq(names, []byte{message.LightSeparator}) {
 		parent := admission.OwnerTopic(name)
 		known := func(part admission.Part) bool { return bytes.Equal(part.Topic, parent) }
-		if len(parent) == len(name) || bytes.Equal(parent, d.name) || slices.ContainsFunc(p.parents[first:], known) {
-			continue
+		var err error
+		switch {
+		case len(parent) == len(name):
+			err = p.tx.Admit(p.sender, admission.Send, admission.Resource{Kind: admission.Topic, Name: name})
+		case !bytes.Equal(parent, d.name) && !slices.ContainsFunc(p.parents[first:], known):
+			err = p.admitParent(r, admission.Part{Topic: parent, Body: body})
 		}
-		if err := p.admitParent(r, admission.Part{Topic: parent, Body: body}); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -21,6 +22,7 @@ type scanned struct {
 	half          bool // half message of a transaction
 	group         bool // names a producer group
 	receipt       bool // has a pop receipt, which is not the producer's to give
+	vouched       bool // has one of vouchedProperties, or PropertyAMQP
 	own           bool // has a property that the broker would add
 	parked        bool // has been timed before
 	sharded       bool // has a sharding key
@@ -95,7 +97,10 @@ func (s *scanned) property(name, value []byte, at int) {
 	case message.PropertyProducerGroup:
 		s.group = true
 	case message.PropertyPopReceipt:
-		s.receipt = true
+		s.receipt, s.vouched = true, true
+	case PropertyAMQP, PropertyExchange, PropertyDeaths, PropertyFurtherKeys, PropertyWaited, PropertyDelayed, propertyQueue, message.PropertyBinding,
+		message.PropertyRetryTopic, message.PropertyLastAttempt, txn.PropertySender:
+		s.vouched = true
 	case message.PropertyShardingKey:
 		s.sharded = true
 	case message.PropertyPriority:

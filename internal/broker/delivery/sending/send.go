@@ -153,6 +153,10 @@ func (r *Request) Load() admission.Load {
 func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {
 	var info scanned
 	info.read(r.Properties)
+	if info.vouched && p.cannotVouch(r) {
+		r.Properties = unvouched(r, r.Properties)
+		info = scan(r.Properties)
+	}
 	if !info.half {
 		if err := checkFlags(r); err != nil {
 			return Ticket{}, err

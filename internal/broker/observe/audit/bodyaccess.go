@@ -9,6 +9,7 @@ import (
 )
 
 const (
+	readAction = "read messages"
 	// readAuditPeriod is how often a tool or a stream that keeps reading a topic is audited.
 	readAuditPeriod = time.Minute
 	// maxTrackedReaders bounds the memory of such readers. Beyond it, they are audited sooner.
@@ -20,7 +21,7 @@ const (
 // BodyAccess returns the audit entry for a caller who has read message bodies of a topic. messages has names from [MessageName]. An empty list
 // means that the caller is reading the topic continuously.
 func BodyAccess(topic string, messages []string) Change {
-	look := Change{Action: "read messages", Kind: "topic", Name: topic}
+	look := Change{Action: readAction, Kind: "topic", Name: topic}
 	if len(messages) > 0 {
 		look.After = map[string]any{"count": len(messages), "messages": messages[:min(len(messages), maxNamedMessages)]}
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/records"
 )
 
-// parts has the details of the newest events, because a record is too small for some. A key is the event's ID, a slash and a number.
-const parts = records.Table[[]byte]("audit-details")
+// parts has the details of changes, because a record is too small for some. A key is the event's ID, a slash and a number.
+const parts = records.DiskTable[[]byte]("audit-details")
 
 const (
-	partBytes  = 16 << 10
-	maxParts   = 1024
-	maxDetails = 4 << 20 // bytes of one event
+	partBytes          = 16 << 10
+	maxUnstoredDetails = 16 << 20 // bytes of the events that are only in memory
+	maxDetails         = 4 << 20  // bytes of one event
 )
 
 // details is the data of an event that is too large for the event's record, or that not every user may see.
@@ -41,7 +41,7 @@ func newEntry(e Event, change Change) entry {
 		d.Personal, _ = json.Marshal(change.Personal) // nil if it cannot be encoded
 	}
 	e.Cut = d.Before != nil || d.After != nil
-	if !e.Cut && d.Personal == nil {
+	if !e.Cut && d.Personal == nil || e.Class != Changes {
 		return entry{Event: e}
 	}
 	encoded, err := json.Marshal(d)
@@ -51,53 +51,41 @@ func newEntry(e Event, change Change) entry {
 	return entry{e, encoded}
 }
 
-// limitDetails drops the details of the oldest entries, so that memory has no more details than the table would.
+// limitDetails drops the details of the oldest entries beyond maxUnstoredDetails.
 func limitDetails(list []entry) {
 	total := 0
 	for i := range slices.Backward(list) {
-		if total += len(list[i].details); total > maxParts*partBytes {
+		if total += len(list[i].details); total > maxUnstoredDetails {
 			list[i].details = nil
 		}
 	}
 }
 
-// storeDetails stores the details of entries before their events, and deletes the oldest details to free space.
+// storeDetails stores the details of entries before their events.
 func (t *Trail) storeDetails(ctx context.Context, list ...entry) error {
-	var puts, deletions []records.Change
+	var puts []records.Change
 	for _, e := range list {
 		for i, part := range slices.Collect(slices.Chunk(e.details, partBytes)) {
 			puts = append(puts, parts.Put(fmt.Sprintf("%s/%04d", e.ID, i), part))
 		}
 	}
-	puts = puts[max(len(puts)-maxParts, 0):]
-	var oldest string
-	for r := range events.Ascend(t.records, "") {
-		oldest = r.Key
-		break
-	}
-	excess := parts.Len(t.records) + len(puts) - maxParts
-	for r := range parts.Ascend(t.records, "") {
-		if len(deletions) >= excess && r.Key > oldest { // otherwise the table is full, or the record's event is gone
-			break
-		}
-		deletions = append(deletions, parts.Delete(r.Key))
-	}
-	return t.records.WriteAll(ctx, append(deletions, puts...)...)
+	return t.records.WriteAll(ctx, puts...)
 }
 
-// withDetails returns an event with its whole states, if they are still kept.
-func (t *Trail) withDetails(e entry, personal bool) Event {
-	encoded := e.details
-	if encoded == nil {
-		for r := range parts.Ascend(t.records, e.ID+"/") {
-			if !strings.HasPrefix(r.Key, e.ID+"/") {
-				break
-			}
-			encoded = append(encoded, r.Value...)
+func (t *Trail) partsOf(id string) (found []records.Row[[]byte], _ error) {
+	for r, err := range parts.Ascend(t.records, id+"/") {
+		if err != nil || !strings.HasPrefix(r.Key, id+"/") {
+			return found, err
 		}
+		found = append(found, r)
 	}
+	return found, nil
+}
+
+// withDetails returns an event with its whole states, if they are kept.
+func withDetails(e entry, personal bool) Event {
 	var d details
-	if json.Unmarshal(encoded, &d) != nil { // there are none, or their first parts were deleted
+	if json.Unmarshal(e.details, &d) != nil { // there are none, or their first parts were deleted
 		return e.Event
 	}
 	if d.Before != nil {
@@ -113,18 +101,23 @@ func (t *Trail) withDetails(e entry, personal bool) Event {
 	return e.Event
 }
 
-// Get finds an event, with its whole states if they are still kept. Personal data is included only if asked for.
-func (t *Trail) Get(id string, personal bool) (Event, bool) {
+// Get finds an event, with its whole states if they are kept. Personal data is included only if asked for.
+func (t *Trail) Get(id string, personal bool) (_ Event, found bool, _ error) {
 	for _, e := range t.inMemory() {
 		if e.ID == id {
-			return t.withDetails(e, personal), true
+			return withDetails(e, personal), true, nil
 		}
 	}
-	r, ok := events.Get(t.records, id)
-	if !ok {
-		return Event{}, false
+	stored, _, err := t.List(Query{Cursor: id + "\x00", Limit: 1})
+	if err != nil || len(stored) == 0 || stored[0].ID != id {
+		return Event{}, false, err
 	}
-	return t.withDetails(entry{Event: r.Value}, personal), true
+	e := entry{Event: stored[0]}
+	details, err := t.partsOf(id)
+	for _, part := range details {
+		e.details = append(e.details, part.Value...)
+	}
+	return withDetails(e, personal), true, err
 }
 
 // ShardOf is the shard that keeps the event with an ID.

@@ -26,6 +26,7 @@ type Change struct {
 	Action, Kind, Name string // like "delete", "topic", "orders"
 	Before, After      any    // are kept as JSON, so they must have no secrets; nil: there was, or is, nothing
 	Personal           any    // what Before masks, such as an e-mail address; only those who manage users see it
+	Routine            bool   `cbor:",omitempty"` // it only follows from a client's routine work
 }
 
 // Event is an audited change in its stored form.
@@ -38,6 +39,7 @@ type Event struct {
 	Address  string    `json:"address,omitempty"`
 	Protocol string    `json:"protocol,omitempty"`
 	Shard    string    `json:"shard"`
+	Class    Class     `json:"class,omitempty" enum:"changes,reads,routine"`
 	Action   string    `json:"action"`
 	Kind     string    `json:"kind"`
 	Name     string    `json:"name"`
@@ -66,6 +68,7 @@ var Kinds = []string{
 
 // Query selects events; an empty field matches all.
 type Query struct {
+	Class  Class  `query:"class" enum:"changes,reads,routine" doc:"Reads are those of bodies. Routine is what the clients of AMQP and STOMP declare and delete." cbor:",omitempty"`
 	Kind   string `query:"kind"`
 	Name   string `query:"name"`
 	User   string `query:"user"`
@@ -86,7 +89,7 @@ func (q *Query) Check() error {
 }
 
 func (q *Query) matches(e *Event) bool {
-	return (q.Kind == "" || q.Kind == e.Kind) && (q.Name == "" || q.Name == e.Name || q.Name == e.ShownName()) &&
+	return (q.Class == "" || q.Class == e.Class) && (q.Kind == "" || q.Kind == e.Kind) && (q.Name == "" || q.Name == e.Name || q.Name == e.ShownName()) &&
 		(q.User == "" || q.User == e.User) && (q.Cursor == "" || e.ID < q.Cursor)
 }
 

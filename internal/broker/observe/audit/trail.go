@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -17,31 +18,30 @@ import (
 	logentry "github.com/metaqio/metaq/internal/storage/entry"
 )
 
-const events = records.Table[Event]("audit")
-
 const (
-	maxUnstored = 1000
-	trimAtOnce  = 64
+	maxUnstored = 1000 // of each class
 	// auditGracePeriod is how long a change continues after its caller has stopped waiting, so that disconnecting cannot keep the change
 	// out of the audit trail.
 	auditGracePeriod = 10 * time.Second
 )
 
-// Trail is the audit trail of a shard: its latest events.
+// Trail is the audit trail of a shard.
 type Trail struct {
 	store         *store.Store
 	records       *records.Store
 	clusterFormat func() int
 
-	mu       sync.Mutex              // guards the following
-	last     int64                   // the number in the newest ID
+	mu       sync.Mutex // guards the following
+	last     int64      // the number in the newest ID
+	term     uint64     // in which last was compared with the stored events
+	trims    map[Class]trimming
 	unstored []entry                 // oldest first
 	readers  map[readerKey]time.Time // when each was last audited
 }
 
 // New returns the trail of a store. clusterFormat is nil outside a cluster.
 func New(st *store.Store, r *records.Store, clusterFormat func() int) *Trail {
-	return &Trail{store: st, records: r, clusterFormat: clusterFormat}
+	return &Trail{store: st, records: r, clusterFormat: clusterFormat, trims: map[Class]trimming{}}
 }
 
 // Record audits a change. If the change consists of records (with), they are written atomically with the event, and an error means that
@@ -55,9 +55,11 @@ func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, wi
 	if err := t.storeDetails(ctx, e); err != nil {
 		return err
 	}
-	if err := t.records.Write(ctx, slices.Concat(with, t.trim(1), []records.Change{events.Put(e.ID, e.Event)})...); err != nil {
+	if err := t.records.Write(ctx, append(slices.Clip(with), tables[e.Class].Put(e.ID, e.Event))...); err != nil {
 		return err
 	}
+	t.copyOut(&e.Event)
+	t.trimIfDue(ctx, e.Class)
 	t.flush(ctx)
 	return nil
 }
@@ -69,11 +71,34 @@ func (t *Trail) RecordCompleted(ctx context.Context, c *clients.Caller, change C
 		return
 	}
 	e := t.entry(c, change)
-	t.mu.Lock()
-	t.unstored = append(t.unstored[max(len(t.unstored)+1-maxUnstored, 0):], e)
-	limitDetails(t.unstored)
-	t.mu.Unlock()
+	t.copyOut(&e.Event)
+	t.keep(e)
 	t.flush(ctx)
+}
+
+// keep adds an event to those in memory.
+func (t *Trail) keep(e entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unstored = append(t.unstored, e)
+	count := 0
+	for i := range slices.Backward(t.unstored) {
+		if t.unstored[i].Class == e.Class {
+			count++
+		}
+		if count > maxUnstored {
+			t.unstored = slices.Delete(t.unstored, i, i+1)
+			break
+		}
+	}
+	limitDetails(t.unstored)
+}
+
+func (t *Trail) copyOut(e *Event) {
+	if copyOut := t.store.Config().CopyAuditEvent; copyOut != nil {
+		text, _ := json.Marshal(e) // it has only plain types
+		copyOut(e.ID, text)
+	}
 }
 
 // Do calls f, which may fill in the change, and audits the change if f succeeds.
@@ -126,22 +151,34 @@ func (t *Trail) WithGracePeriod(ctx context.Context) (context.Context, context.C
 func (t *Trail) entry(c *clients.Caller, change Change) entry {
 	e := Event{
 		Time: t.records.Now(), User: c.User, Token: c.Token, Key: c.Key, Protocol: c.Protocol, Shard: t.store.Config().Name,
-		Action: change.Action, Kind: change.Kind, Name: clip(change.Name, maxName),
+		Class: classOf(c, &change), Action: change.Action, Kind: change.Kind, Name: clip(change.Name, maxName),
 	}
 	if c.Addr.IsValid() {
 		e.Address = c.Addr.String()
 	}
-	var stored int64 // the clock may have been set back since
-	for newest := range events.Descend(t.records, "") {
-		number, _, _ := strings.Cut(newest.Key, "-")
-		stored, _ = strconv.ParseInt(number, 16, 64)
-		break
-	}
+	stored := t.newestStored()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last = max(t.last+1, stored+1, e.Time.UnixMicro())
 	e.ID = fmt.Sprintf("%016x-%s", t.last, e.Shard)
 	return newEntry(e, change)
+}
+
+// newestStored returns the number in the newest stored ID once in a term, and otherwise 0. The clock may have been set back since.
+func (t *Trail) newestStored() (number int64) {
+	term := t.store.Term()
+	t.mu.Lock()
+	known := t.term == term && t.last > 0
+	t.term = term
+	t.mu.Unlock()
+	if known {
+		return 0
+	}
+	if newest, _, _ := t.List(Query{Limit: 1}); len(newest) > 0 { // after an error, the clock decides
+		digits, _, _ := strings.Cut(newest[0].ID, "-")
+		number, _ = strconv.ParseInt(digits, 16, 64)
+	}
+	return number
 }
 
 // flush stores the events that are only in memory. To store one twice does no harm.
@@ -152,22 +189,25 @@ func (t *Trail) flush(ctx context.Context) {
 	var changes []records.Change
 	list, written := t.inMemory(), map[string]bool{}
 	for _, e := range list {
-		changes, written[e.ID] = append(changes, events.Put(e.ID, e.Event)), true
+		changes, written[e.ID] = append(changes, tables[e.Class].Put(e.ID, e.Event)), true
 	}
 	if len(changes) == 0 {
 		return
 	}
 	err := t.storeDetails(ctx, list...)
 	if err == nil {
-		err = t.records.WriteAll(ctx, append(t.trim(len(changes)), changes...)...)
+		err = t.records.WriteAll(ctx, changes...)
 	}
 	if err != nil {
 		t.store.Log.Warn("changes are not in the stored audit trail yet; that is tried again with the next one", "changes", len(changes), "error", err)
 		return
 	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	t.unstored = slices.DeleteFunc(t.unstored, func(e entry) bool { return written[e.ID] })
+	t.mu.Unlock()
+	for _, e := range list {
+		t.trimIfDue(ctx, e.Class)
+	}
 }
 
 func (t *Trail) inMemory() []entry {
@@ -176,34 +216,33 @@ func (t *Trail) inMemory() []entry {
 	return slices.Clone(t.unstored)
 }
 
-// trim returns the deletions that free space for more events. After the limit is lowered, the trail shrinks gradually.
-func (t *Trail) trim(more int) (changes []records.Change) {
-	excess := min(events.Len(t.records)+more-t.store.Config().MaxAuditEvents, more+trimAtOnce)
-	for old := range events.Ascend(t.records, "") {
-		if len(changes) >= excess {
-			break
-		}
-		changes = append(changes, events.Delete(old.Key))
-	}
-	return changes
-}
-
-// List returns a page of events, newest first, and the cursor of the next one if there is more.
-func (t *Trail) List(q Query) (list []Event, next string) {
+// List returns a page of events, newest first, and the cursor of the next one if there is more. It reads the disk.
+func (t *Trail) List(q Query) (list []Event, next string, _ error) {
 	for _, e := range t.inMemory() {
 		if q.matches(&e.Event) {
 			list = append(list, e.Event)
 		}
 	}
-	enough := len(list) + q.limit() + 1
-	for r := range events.Descend(t.records, q.Cursor) {
-		if q.matches(&r.Value) {
-			if list = append(list, r.Value); len(list) == enough {
+	for class, table := range tables {
+		if q.Class != "" && q.Class != class {
+			continue
+		}
+		enough := len(list) + q.limit() + 1
+		for r, err := range table.Descend(t.records, q.Cursor) {
+			if err != nil {
+				return nil, "", err
+			}
+			r.Value.Class = class // release 1.0 has stored none
+			if q.matches(&r.Value) {
+				list = append(list, r.Value)
+			}
+			if len(list) == enough {
 				break
 			}
 		}
 	}
-	return q.Page(list, false)
+	list, next = q.Page(list, false)
+	return list, next, nil
 }
 
 func (q *Query) limit() int { return min(cmp.Or(max(q.Limit, 0), 100), 1000) }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/storage/view/key"
-	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -56,9 +55,6 @@ func (s *Service) findInAll(ctx context.Context, permit *diskbudget.Permit, q *Q
 		q.Topic = topics[i]
 		var ended error
 		err := index.Each(hashes[i], q.Begin, q.End, func(pos message.Position) bool {
-			if !s.hasMessages(q.Topic) { // the entry is of a deleted topic with this name
-				return false
-			}
 			at, known := slices.BinarySearch(found, pos)
 			if known || at == 0 && len(found) >= q.Max {
 				return known
@@ -76,11 +72,4 @@ func (s *Service) findInAll(ctx context.Context, permit *diskbudget.Permit, q *Q
 		}
 	}
 	return found, nil
-}
-
-func (s *Service) hasMessages(topic string) bool {
-	s.store.Shard.RLock()
-	defer s.store.Shard.RUnlock()
-	t := s.store.Queues.Topic([]byte(topic))
-	return t != nil && slices.ContainsFunc(t.Queues, func(in *queue.Queue) bool { return in.End() > 0 })
 }

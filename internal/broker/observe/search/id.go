@@ -23,7 +23,7 @@ func (s *Service) findID(ctx context.Context, permit *diskbudget.Permit, q *Quer
 		if err != nil {
 			return nil, err
 		}
-		if raw != nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
+		if raw != nil && q.inTopic(&r) && !s.predates(&r, []byte(q.Topic)) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
 			return []message.Position{pos}, permit.Pace(ctx)
 		}
 	}

@@ -14,7 +14,7 @@ type ID struct{ Topic, Key string }
 // maxSameID is the most messages with the same ID that EachWithID reads.
 const maxSameID = 256
 
-// EachWithID calls visit with the newest messages of each ID. It scans the keys in memory once for all IDs.
+// EachWithID calls visit with the newest messages of each ID, also deleted ones. It scans the keys in memory once for all IDs.
 func (s *Service) EachWithID(ids []ID, visit func(i int, r *message.Record)) (err error) {
 	if len(ids) == 0 {
 		return nil
@@ -32,7 +32,7 @@ func (s *Service) EachWithID(ids []ID, visit func(i int, r *message.Record)) (er
 		read := 0
 		var failed error
 		err := index.Each(hashes[i], 0, math.MaxInt64, func(pos message.Position) bool {
-			raw, r, err := s.recordAt(pos)
+			raw, r, err := unlessAbsent(s.store.RecordAt(pos))
 			if raw != nil && string(r.Topic) == id.Topic {
 				if unique, _ := message.Property(r.Properties, message.PropertyUniqueKey); string(unique) == id.Key {
 					visit(i, &r)

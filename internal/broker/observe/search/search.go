@@ -18,6 +18,9 @@ import (
 
 // Service finds messages by key or tag.
 type Service struct {
+	// Waits reports whether a delayed or half message has yet to be delivered or decided. It is set before the service is used.
+	Waits func(*message.Record) (bool, error)
+
 	store *store.Store
 	keys  *key.View
 }
@@ -117,7 +120,10 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 // recordAt returns no bytes if no message is there, as after retention. It fails if the message cannot be read now, because an answer
 // without that message would be wrong.
 func (s *Service) recordAt(pos message.Position) ([]byte, message.Record, error) {
-	raw, r, err := s.store.RecordAt(pos)
+	return unlessAbsent(s.RecordAt(pos))
+}
+
+func unlessAbsent(raw []byte, r message.Record, err error) ([]byte, message.Record, error) {
 	if err != nil && refusal.Of(err).Reason == refusal.NoMessage {
 		return nil, r, nil
 	}
@@ -136,7 +142,7 @@ func (s *Service) findKey(ctx context.Context, permit *diskbudget.Permit, q *Que
 			return true
 		}
 		raw, r, err := s.recordAt(pos)
-		if raw != nil && string(r.Topic) == in && q.matches(&r) {
+		if raw != nil && string(r.Topic) == in && q.matches(&r) && !s.predates(&r, []byte(q.Topic)) {
 			found = append(found, pos)
 		}
 		ended = cmp.Or(err, permit.Pace(ctx))

@@ -44,9 +44,10 @@ type Client struct {
 
 	// What follows belongs to the table.
 	seen     time.Time
-	relay    *Relay // nil on a single server
-	replaced bool   // a connection to another node has taken over its memberships
-	distinct bool   // it sent a heartbeat after that, so it is another process with the same ID
+	joined   time.Time // of its first heartbeat
+	relay    *Relay    // nil on a single server
+	replaced bool      // a connection to another node has taken over its memberships
+	distinct bool      // it sent a heartbeat after that, so it is another process with the same ID
 
 	formerBroadcasts map[string]struct{} // the groups in which it was a broadcast member when it was replaced
 	provisional      bool                // its last heartbeat had IfAbsent

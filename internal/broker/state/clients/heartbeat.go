@@ -33,6 +33,9 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 	if c.seen = h.Replayed; c.seen.IsZero() {
 		c.seen = time.Now()
 	}
+	if c.joined.IsZero() {
+		c.joined = c.seen
+	}
 	t.recordHeartbeat(c, h)
 	changed, accepted := t.arbitrate(c, h)
 	if accepted && c.relay != nil {

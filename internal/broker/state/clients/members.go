@@ -38,12 +38,18 @@ func (t *Table) SubscriptionOf(group, topic string) *Subscription {
 }
 
 // Requester finds the client that a reply is for: the producer connection with this client ID and the latest heartbeat. It returns nil if
-// there is none.
+// there is none. An ID belongs to the user whose connection has had it longest, so that nobody else gets the replies by naming it.
 func (t *Table) Requester(id string) (newest *Client) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
+	var owner *Client
 	for c := range t.producersByID[id] {
-		if newest == nil || c.seen.After(newest.seen) {
+		if c.Identity().User != "" && (owner == nil || c.joined.Before(owner.joined)) {
+			owner = c
+		}
+	}
+	for c := range t.producersByID[id] {
+		if (owner == nil || c.mayReplace(owner)) && (newest == nil || c.seen.After(newest.seen)) {
 			newest = c
 		}
 	}

@@ -36,3 +36,22 @@ func TestWhoIsGivenAReply(t *testing.T) {
 		require.Empty(t, table.producersByID)
 	})
 }
+
+func TestNobodyGetsTheRepliesOfAnotherUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable()
+		join := func(user string) *Client {
+			<-time.After(time.Second)
+			c := &Client{ID: "c"}
+			c.identity.Store(&Identity{User: user})
+			table.beat(c, &Heartbeat{Producers: []string{"P"}})
+			return c
+		}
+		shop := join("shop")
+		join("thief")
+		join("")
+		require.Same(t, shop, table.Requester("c"))
+		again := join("shop")
+		require.Same(t, again, table.Requester("c"))
+	})
+}

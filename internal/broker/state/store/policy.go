@@ -45,9 +45,13 @@ func (s *Store) policy() *admission.Policy {
 func (s *Store) admissionState(c *config.Config) admission.State {
 	return admission.State{
 		Policy: *s.policy(), Authentication: c.Authentication, IgnoreRules: c.IgnoreRules, AdminNetworks: c.AdminNetworks, Cluster: c.Cluster,
-		Records: s.Records, Topics: s.Topics, Groups: s.Groups, Denials: &s.Denials, Gates: &s.Gates, RestrictsBodies: c.RestrictBodies,
+		Records: s.Records, Topics: s.Topics, Groups: s.Groups, Queues: s.Queues, Denials: &s.Denials, Gates: &s.Gates,
+		RestrictsBodies: c.RestrictBodies && s.policy().Secured,
 	}
 }
+
+// RestrictsBodies is [admission.State.RestrictsBodies]. It takes the state lock.
+func (s *Store) RestrictsBodies() bool { return s.Config().RestrictBodies && s.Policy().Secured }
 
 // WithAdmission calls f with what admission reads, under the state lock.
 func (s *Store) WithAdmission(f func(*admission.State)) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -115,6 +116,33 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "the message at the offset %d is aborted, or waits for the end of a transaction", pos)
 	}
 	return raw, r, err
+}
+
+// Holds reports whether a record's queue still has it. The log keeps a record after a purge, compaction or the deletion of its topic.
+func (s *Store) Holds(r *message.Record) (bool, error) {
+	w, ok := s.Window(string(r.Topic), r.QueueID)
+	if !ok || r.QueueOffset < w.Low || r.QueueOffset >= w.High {
+		return false, nil
+	}
+	found, err := s.RawEntries(w.Queue, r.QueueOffset, make([]queue.Entry, 1))
+	return len(found) > 0 && found[0].Position == r.Position && found[0].Size > 0, err
+}
+
+// KeepsWaitingMessages reports whether a topic has the records of delayed or half messages, which stay after their delivery.
+func KeepsWaitingMessages(topic string) bool {
+	return topic == message.TopicTimer || topic == message.TopicSchedule || topic == message.TopicHalf
+}
+
+// HeldRecordAt is RecordAt for a message that its queue still has.
+func (s *Store) HeldRecordAt(pos message.Position) ([]byte, message.Record, error) {
+	raw, r, err := s.RecordAt(pos)
+	if err != nil {
+		return nil, r, err
+	}
+	if held, err := s.Holds(&r); !held {
+		return nil, message.Record{}, unreadableError(pos, cmp.Or(err, commitlog.ErrDropped))
+	}
+	return raw, r, nil
 }
 
 func (s *Store) rawRecordAt(pos message.Position) ([]byte, message.Record, error) {

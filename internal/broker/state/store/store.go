@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/record"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
+	"github.com/metaqio/metaq/message"
 )
 
 // ErrCold says that a request cannot be served without blocking: it needs the disk, or an entry of its own.
@@ -72,9 +73,11 @@ type Store struct {
 	Budget       *diskbudget.Budget
 	Gates        readgate.Set
 	Limiter      func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
-	Denials      admission.Denials
-	Skips        *Skips
-	Refusing     atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
+	// OutlivesItsMessage reports whether a record is all that is left of a deleted message. It reads the disk, and is set before the store is used.
+	OutlivesItsMessage func(*message.Record) (bool, error)
+	Denials            admission.Denials
+	Skips              *Skips
+	Refusing           atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 	// RefusingRetained is the same for the topics that have a share in retained-max-use.
 	RefusingRetained atomic.Pointer[refusal.Error]
 	// RefusingUnconsumed replaces RefusingRetained, while that is set, for the topics that keep unconsumed messages. It is stored first.

@@ -39,15 +39,18 @@ type Config struct {
 	MaxPreparedBytes    int64         // of the XA branches of a shard
 	RejectTransactions  bool          // half messages are refused
 
-	MaxPullBytes     int // of one answer; at least one message is returned
-	MaxPullMessages  int // of one answer, whatever the client asks for
-	MaxScan          int // index entries looked at by one pull that filters
-	MaxScanBytes     int // of records and their properties looked at by one pull that filters; one record is in any case
-	MaxWaiters       int // waiting pulls and pops
-	MaxPopped        int // messages of one queue that a group has popped and not acknowledged
-	MaxDedup         int // messages in the windows of all topics that are stored once
-	MaxLights        int // light queues
-	MaxAuditEvents   int
+	MaxPullBytes    int // of one answer; at least one message is returned
+	MaxPullMessages int // of one answer, whatever the client asks for
+	MaxScan         int // index entries looked at by one pull that filters
+	MaxScanBytes    int // of records and their properties looked at by one pull that filters; one record is in any case
+	MaxWaiters      int // waiting pulls and pops
+	MaxPopped       int // messages of one queue that a group has popped and not acknowledged
+	MaxDedup        int // messages in the windows of all topics that are stored once
+	MaxLights       int // light queues
+	MaxAuditEvents  int // of reads, and of routine work
+	AuditTime       time.Duration
+	// CopyAuditEvent gets each event as JSON, and must not block. It may be nil.
+	CopyAuditEvent   func(id string, event []byte)
 	AdminNetworks    []netip.Prefix // that may administer without a login although there are users
 	Authentication   Authentication
 	IgnoreRules      bool          // every authenticated caller may do what a rule could allow
@@ -114,7 +117,7 @@ func Defaults() Config {
 		DelayLevels: DefaultDelayLevels(), MaxTimer: 40 * 24 * time.Hour, MaxTimers: 100_000_000,
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15, MaxTransactions: 1_000_000,
 		MaxPreparedBytes: 64 << 20,
-		MaxPullBytes:     256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
+		MaxPullBytes:     256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, AuditTime: 365 * 24 * time.Hour, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetainedMaxUse: 0.5, RetentionPeriod: time.Second,

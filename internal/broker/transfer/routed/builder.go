@@ -215,7 +215,7 @@ func (b *builder) addCopy(original *message.Record, topic []byte, queue int32, r
 // appendCopied appends the properties of a copy. Those that would delay it, or lead it to other queues, are left out.
 func appendCopied(dst, properties []byte, binding string) []byte {
 	for name, value := range message.Properties(properties) {
-		if !sending.DirectsDelivery(name) && !sending.LeadsElsewhere(name) && string(name) != message.PropertyBinding && string(name) != propertyDelayed {
+		if !sending.DirectsDelivery(name) && !sending.LeadsElsewhere(name) && string(name) != message.PropertyBinding && string(name) != sending.PropertyDelayed {
 			dst = append(append(append(append(dst, name...), 1), value...), 2)
 		}
 	}

@@ -16,9 +16,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// propertyEncoded has the properties of a message as its publisher has encoded them, in Base64. Part of the on-disk format.
-const propertyEncoded = sending.EncodedPrefix + "AMQP"
-
 // maxHeaderText bounds the headers that are stored a second time as ordinary properties. Larger ones are mostly stack traces.
 const maxHeaderText = 1 << 10
 
@@ -53,7 +50,7 @@ func appendHeaderText(dst []byte, v wire.Value) (_ []byte, ok bool) {
 func storedProperties(p wire.Properties) (_ []byte, others []string) {
 	const namesBytes = 32
 	b := make([]byte, 0, namesBytes+3*len(p.Bytes()))
-	b = append(base64.StdEncoding.AppendEncode(append(b, propertyEncoded+"\x01"...), p.Bytes()), 2)
+	b = append(base64.StdEncoding.AppendEncode(append(b, sending.PropertyAMQP+"\x01"...), p.Bytes()), 2)
 	if id, _ := p.Get(wire.MessageID).Bytes(); isPlain(id) && !bytes.ContainsRune(id, ' ') {
 		b = message.AppendPropertyAt(b, 0, message.PropertyKeys, id)
 	}
@@ -151,7 +148,7 @@ func ContentOf(d *queues.Delivery) Content {
 
 // encodedProperties finds the properties that the publisher of a stored message has encoded.
 func encodedProperties(stored []byte) (p wire.Properties, ok bool) {
-	encoded, ok := message.Property(stored, propertyEncoded)
+	encoded, ok := message.Property(stored, sending.PropertyAMQP)
 	if !ok {
 		return p, false
 	}

@@ -28,17 +28,23 @@ func (g *Guard) ReadsCredentials() bool {
 	return state.Authenticates() || state.Policy.Secured
 }
 
+// HasToken reports whether a request has one of MetaQ's sessions or tokens.
+func HasToken(c *protocol.Command) bool {
+	token, _ := c.Ext.Get(protocol.FieldSecurityToken)
+	return bytes.HasPrefix(token, []byte(tokenPrefix))
+}
+
 // Authenticate returns the identity of a request on a connection. A signature counts before a token, and a token before a certificate.
 func (g *Guard) Authenticate(connection *broker.Identity, cache *TokenCache, c *protocol.Command) (broker.Identity, error) {
 	id := broker.Identity{Protocol: connection.Protocol, Addr: connection.Addr}
 	token, _ := c.Ext.Get(protocol.FieldSecurityToken)
 	if accessKey, _ := c.Ext.Get(protocol.FieldAccessKey); len(accessKey) > 0 { // the C++ client sends an empty one if it has none
-		if id.Strict = string(token) == protocol.EnforceKey; id.Strict || g.loop.Admission().Authenticates() {
+		if id.Strict = string(token) == protocol.EnforceKey; id.Strict || g.ReadsCredentials() {
 			g.verify(&id, accessKey, c)
 		}
 		return id, nil
 	}
-	if !bytes.HasPrefix(token, []byte(tokenPrefix)) || g.users == nil {
+	if !HasToken(c) || g.users == nil {
 		return *connection, nil
 	}
 	if string(token) != cache.token || time.Since(cache.at) > tokenCacheTime {

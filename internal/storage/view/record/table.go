@@ -76,11 +76,11 @@ func (t *Table) Before(key string, n int) (rows []*Row) {
 	return rows
 }
 
-// put sets a row, or deletes it if it has no value.
-func (t *Table) put(r *Row) {
+// put sets a row. Unless the table is on the disk, it deletes a row that has no value.
+func (t *Table) put(r *Row, onDisk bool) {
 	at, found := slices.BinarySearch(t.keys, r.Key)
 	switch {
-	case r.Value != "":
+	case r.Value != "" || onDisk:
 		t.rows[r.Key] = r
 		if !found {
 			t.keys = slices.Insert(t.keys, at, r.Key)

@@ -17,8 +17,19 @@ import (
 //	'r' table, a zero byte, key  → version u64, value
 const prefix = "r"
 
+func storeKey(table, key string) string { return prefix + table + "\x00" + key }
+
+func parseRow(k, value []byte) (table string, _ *Row, _ error) {
+	table, key, _ := strings.Cut(string(k[len(prefix):]), "\x00")
+	if key == "" || len(value) <= 8 {
+		return "", nil, fmt.Errorf("%w: record %q has %d bytes", kv.ErrDamaged, k, len(value))
+	}
+	return table, &Row{Key: key, Version: binary.BigEndian.Uint64(value), Value: string(value[8:])}, nil
+}
+
 // View is all tables.
 type View struct {
+	store   *kv.Store
 	tables  map[string]*Table
 	dirty   map[string]*Row // by key in the store
 	changes int64
@@ -55,7 +66,7 @@ func (v *View) put(table string, r *Row) {
 	if v.tables[table] == nil {
 		v.tables[table] = &Table{rows: map[string]*Row{}}
 	}
-	v.tables[table].put(r)
+	v.tables[table].put(r, isOnDisk(table))
 	v.signal(table)
 }
 
@@ -73,22 +84,28 @@ func (v *View) FoldCommand(at shard.At, raw entry.Raw) error {
 	}
 	r := &Row{Key: c.Key, Value: c.Value, Version: at.Index}
 	v.put(c.Table, r)
-	v.dirty[prefix+c.Table+"\x00"+c.Key] = r
+	v.dirty[storeKey(c.Table, c.Key)] = r
 	return nil
 }
 
 // Load implements shard.View.
 func (v *View) Load(s *kv.Store) error {
+	v.store = s
 	var damage error
-	err := s.Scan([]byte(prefix), kv.PrefixEnd([]byte(prefix)), func(k, value []byte) bool {
-		table, key, _ := strings.Cut(string(k[len(prefix):]), "\x00")
-		if key == "" || len(value) <= 8 {
-			damage = fmt.Errorf("%w: record %q has %d bytes", kv.ErrDamaged, k, len(value))
-			return false
+	load := func(k, value []byte) bool {
+		table, r, err := parseRow(k, value)
+		damage = cmp.Or(damage, err)
+		if err == nil {
+			v.put(table, r)
 		}
-		v.put(table, &Row{Key: key, Version: binary.BigEndian.Uint64(value), Value: string(value[8:])})
-		return true
-	})
+		return err == nil
+	}
+	onDisk := []byte(prefix + DiskPrefix)
+	err := cmp.Or(
+		s.Scan([]byte(prefix), onDisk, load),
+		s.Scan(onDisk, kv.PrefixEnd(onDisk), func(_, _ []byte) bool { v.changes++; return false }),
+		s.Scan(kv.PrefixEnd(onDisk), kv.PrefixEnd([]byte(prefix)), load),
+	)
 	return cmp.Or(err, damage)
 }
 
@@ -104,7 +121,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 				b.Set([]byte(key), append(binary.BigEndian.AppendUint64(nil, r.Version), r.Value...))
 			}
 		}
-	}, func() {}
+	}, func() { v.forgetWritten(changes) }
 }
 
 // Lasting implements shard.Restorer.

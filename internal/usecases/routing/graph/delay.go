@@ -73,6 +73,9 @@ func (w *Walk) passSkippedDelays() {
 func (w *Walk) followDue() {
 	d, _ := routed.DelayedOf(w.message.Properties)
 	w.message.FurtherTags, w.message.FurtherHeaders = d.FurtherTags, d.FurtherHeaders
+	if d.SealedTags != "" && w.graph.unseal != nil {
+		w.message.FurtherTags = append(d.FurtherTags, w.graph.unseal(d.SealedTags)...)
+	}
 	w.reach(w.visitOf(ExchangeNode(d.Exchange)), nil)
 	for i := range w.matches {
 		w.matches[i].First = DueBinding.ID

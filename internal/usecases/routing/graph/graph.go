@@ -52,7 +52,8 @@ type node struct {
 
 // Graph is the exchanges and bindings. It is safe for concurrent use.
 type Graph struct {
-	typed TypedHeaders // may be nil
+	typed  TypedHeaders                 // may be nil
+	unseal func(sealed string) []string // may be nil
 
 	mu        sync.RWMutex
 	nodes     map[Node]*node

@@ -24,7 +24,9 @@ type Replica struct {
 
 // NewReplica creates a replica. users is [access.Service.Lookup].
 func NewReplica(control *broker.Broker, users func(name string) (access.User, bool)) *Replica {
-	return &Replica{control: control, users: users, graph: New()}
+	r := &Replica{control: control, users: users, graph: New()}
+	r.graph.unseal = r.Unseal
+	return r
 }
 
 // UseTypedHeaders lets selectors see the types of headers. Call it before the replica is used.
