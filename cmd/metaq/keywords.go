@@ -28,6 +28,7 @@ var keywordTable = map[string]keywords{
 	"application --kind":   applicationKinds,
 	"application --state":  {"pending", "approved", "rejected", "ended"},
 	"audit KIND":           audit.Kinds,
+	"audit --class":        {string(audit.Changes), string(audit.Reads), string(audit.Routine)},
 	"access --role":        {"service", "viewer", "developer", "operator", "administrator"},
 	"access --scope":       {"viewer", "developer", "operator", "administrator"},
 	"access --policy":      {"custom", "default"},

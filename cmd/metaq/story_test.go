@@ -157,7 +157,7 @@ func TestTheStoryFromAnApplicationToADeadLetterAndBack(t *testing.T) {
 		": create user admin", "admin: create user ada", "admin: update environment production", "admin: set receiver pager",
 		"ada: refuse application topic/orders", "ada: apply application topic/shop-orders",
 		"admin: create topic shop-orders", "admin: approve application topic/shop-orders", "ada: apply application producer/shop",
-		"ada: create group billing", "ada: apply application group/billing", "admin: resend dead letter group billing",
+		"ada: create group billing", "ada: apply application group/billing", "admin: read messages topic %DLQ%billing", "admin: resend dead letter group billing",
 	}, trail)
 	require.NotRegexp(t, "hush|argon2|mq_", fmt.Sprint(events))
 }

@@ -94,6 +94,7 @@ var furtherArguments = map[string]string{
 	"access import": "ACL", "access rule set": "x Topic:T --actions pub", "access user update": "x --disabled", "access why": "--user x --action pub --topic T",
 	"alarm receiver set": "ops webhook http://127.0.0.1:1/ --secret-file SECRET", "definitions import": "DEFINITIONS", "backup create": "--to DIR",
 	"access rule delete": "x --all", "alarm rule set": "lag --above 1", "cluster recover": "--shard broker-a", "import rocketmq switch": "--broker x",
+	"apply": "topic x --purpose x --rate 1", "environment set": "open", "access recover": "DATA", "alarm rule reset": "lag",
 }
 
 // linesFor returns command lines with which a command calls a server.
@@ -141,7 +142,7 @@ func TestNoCommandAndNoClientSendsASecret(t *testing.T) {
 
 	ownLoginFile(t)
 	fill := strings.NewReplacer(" ID", " "+sent[0].OffsetID, " DIR", " "+t.TempDir(), " TIMER", " 1", " FIRST", " 1", " SECOND", " 1", " TARGET", " "+remote,
-		" ACL", " "+aclSample, " SECRET", " "+l.saved(typed), " DEFINITIONS", " "+l.saved(`{"topics": [{"name": "D"}]}`))
+		" DATA", " "+l.data, " ACL", " "+aclSample, " SECRET", " "+l.saved(typed), " DEFINITIONS", " "+l.saved(`{"topics": [{"name": "D"}]}`))
 	play := func(line string) (traffic string, _ error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -160,15 +161,19 @@ func TestNoCommandAndNoClientSendsASecret(t *testing.T) {
 		for _, line := range linesFor(c) {
 			for _, credential := range []string{key, " --token-file " + l.saved(token)} {
 				traffic, err := play(line + credential)
-				if leak := secrets.FindString(traffic); leak != "" || traffic == "" && credential == key {
-					t.Errorf("%s%s sends %q in %d bytes: %v", line, credential, leak, len(traffic), err)
+				if leak := secrets.FindString(traffic); leak != "" {
+					t.Errorf("%s%s sends %q", line, credential, leak)
+				}
+				calls := credential == key && c.CommandPath() != "metaq logout" // a key has no session to end
+				if calls && !strings.Contains(traffic, "Signature") && !errors.Is(err, secrecy.ErrPlainText) {
+					t.Errorf("%s needs a row in furtherArguments, because it makes no request: %v", line, err)
 				}
 			}
 		}
 	})
 	for _, line := range []string{"login ada", "login --token", "login root --key", "access login ada"} {
-		traffic, _ := play(line)
-		require.NotEmpty(t, traffic, line)
+		traffic, err := play(line)
+		require.True(t, strings.Contains(traffic, "Signature") || errors.Is(err, secrecy.ErrPlainText), "%s: %v", line, err)
 		require.Empty(t, secrets.FindString(traffic), line)
 	}
 	t.Log(commands, "commands")
