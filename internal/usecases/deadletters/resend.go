@@ -142,6 +142,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning
 	r.DeadLetterSelection = pin(s, r.DeadLetterSelection)
 	job := newResendJob(begun, r.DeadLetterSelection)
+	job.AsOf = s.Before.String() // its ages are pinned, and a leader of release 1.0 would take the time for a shard
 	m.startingResend.Lock()
 	defer m.startingResend.Unlock()
 	changes, err := m.admitResend(group)
@@ -154,7 +155,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	if err != nil {
 		return Resend{}, err
 	}
-	job.Warning = warning
+	job.AsOf, job.Warning = begun.AsOf, warning
 	return job.shown(), nil
 }
 
