@@ -133,7 +133,7 @@ func (n *Server) CloseAfter(ran error) (again bool, err error) {
 	case n.cluster != nil && ran == nil && shard.IsDamage(err):
 		n.log.Warn("the last checkpoint has found damage, which the next start repairs", "error", err)
 		return false, nil
-	case err == nil && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)):
+	case (err == nil || shard.IsDamage(err)) && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)): // opening repairs damage
 		return true, nil
 	}
 	return false, errors.Join(ran, err)
