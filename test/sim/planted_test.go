@@ -33,7 +33,8 @@ var plantedFaults = []plantedFault{
 	{"an ordered pop blocks no queue", "handled in order", "", "broker/delivery/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
 	{"a FIFO group ignores message groups", "handled in order", "", "broker/delivery/popping/pop.go", "r.ByMessageGroup, q.headsOnly = true,", "r.ByMessageGroup, q.headsOnly = !PLANTED,"},
 	{"an acknowledgement is not stored", "acknowledged", "", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
-	{"a commit passes an unhandled message", "delivered|handled in order", "", "broker/delivery/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
+	// The wrong offset also shows in the lag of its group.
+	{"a commit passes an unhandled message", "delivered|handled in order|drain", "", "broker/delivery/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
 	{"a retry is dropped", "delivered", "", "broker/delivery/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
 	{"a reset is ignored", "reset", "", "broker/delivery/pulling/reset.go", "s.progress.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.progress.dropReset(resets)\n\tvar commands"},
 	{"a timer fires early", "not early", "", "broker/delivery/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},

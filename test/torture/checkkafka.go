@@ -11,8 +11,9 @@ import (
 
 // step is an acknowledged send or a delivery of a Kafka client, among those in its partition.
 type step struct {
-	offset   int64
-	previous *event // of the same producer, or of the same member and assignment; nil for the first
+	offset    int64
+	partition int32
+	previous  *event // of the same producer, or of the same member and assignment; nil for the first
 }
 
 // checkSendOrder requires that the offsets of a producer's sends rise in each partition, whatever their keys.
@@ -72,7 +73,8 @@ func sharesQueue(one, other *message) bool {
 	return one.shard() != "" && other.shard() != "" && one.places()[0].sameQueue(other.places()[0])
 }
 
-// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, only the audit can tell.
+// offsetBefore returns the last offset before that of a delivery that is not aborted, or -1. With transactions, the audit
+// tells, and the producers do for offsets that retention has deleted since.
 func (c *checker) offsetBefore(e *event) int64 {
 	if !c.topic.hasTransactions() {
 		return e.step.offset - 1
@@ -90,7 +92,10 @@ func (c *checker) offsetBefore(e *event) int64 {
 		return -1
 	}
 	at := e.message.copies[i]
-	for at.offset--; at.offset >= 0 && !c.audited[at] && !c.topic.expired(at); {
+	isAborted := func() bool {
+		return slices.Contains(c.topic.abortedSteps, step{offset: at.offset, partition: e.step.partition})
+	}
+	for at.offset--; at.offset >= 0 && !c.audited[at] && (!c.topic.expired(at) || isAborted()); {
 		at.offset--
 	}
 	return at.offset

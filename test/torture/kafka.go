@@ -135,7 +135,7 @@ func (a *actor) link(k *kafkaClient, r *kgo.Record, e *event) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if e != nil {
-		a.locked(func() { e.step = &step{offset: r.Offset, previous: k.latest[r.Partition]} })
+		a.locked(func() { e.step = &step{offset: r.Offset, partition: r.Partition, previous: k.latest[r.Partition]} })
 	}
 	k.latest[r.Partition] = e
 }

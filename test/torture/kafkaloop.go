@@ -115,7 +115,7 @@ func (p *txnProducer) process(ctx context.Context, partition int32, records []*k
 			continue
 		}
 		e := p.event(delivered, m, "in a transaction")
-		e.start, e.end, e.outcome, e.attempt, e.place, e.step = p.began, fetched, succeeded, 1, p.placeOf(&p.queues, r, p.began), &step{offset: r.Offset}
+		e.start, e.end, e.outcome, e.attempt, e.place, e.step = p.began, fetched, succeeded, 1, p.placeOf(&p.queues, r, p.began), &step{offset: r.Offset, partition: r.Partition}
 		deliveries = append(deliveries, e)
 		if err == nil && m.hasCopyInLoop() {
 			output := p.newMessage(func(m *message) { m.tag = "copy" })

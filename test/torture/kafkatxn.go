@@ -126,7 +126,7 @@ func (p *txnProducer) produce(r *txnRecord) error {
 		offset, err := kafkatest.Store(c, r.request)
 		if err == nil && !r.place.known() {
 			r.place = p.placeOf(&p.queues, &kgo.Record{Partition: r.partition, Offset: offset}, r.send.start)
-			p.locked(func() { r.send.step = &step{offset: offset} })
+			p.locked(func() { r.send.step = &step{offset: offset, partition: r.partition} })
 		}
 		return err
 	})
@@ -209,6 +209,9 @@ func (p *txnProducer) record(o outcome, err error) {
 	for _, r := range p.records {
 		answer := result{outcome: o, err: err}
 		p.locked(func() {
+			if o == refused && !forked && r.send.step != nil {
+				p.topic.abortedSteps = append(p.topic.abortedSteps, *r.send.step)
+			}
 			switch {
 			case o == succeeded:
 				answer.place = r.place

@@ -116,7 +116,7 @@ func chain(kind eventKind, messages ...*message) {
 	var previous *event
 	for _, m := range messages {
 		e := m.events[slices.IndexFunc(m.events, ofKind(kind))]
-		e.place, e.step, previous = m.copies[0], &step{m.copies[0].offset, previous}, e
+		e.place, e.step, previous = m.copies[0], &step{offset: m.copies[0].offset, previous: previous}, e
 	}
 }
 

@@ -38,6 +38,7 @@ type topic struct {
 
 	hiddenOffsets int             // how many offsets the records of transactions may have that are not known to be committed
 	aborted       []abortedRecord // those whose places are certain
+	abortedSteps  []step          // all that a leader has answered
 	forkedSends   timeline        // of transactions that a takeover may have lost
 
 	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
