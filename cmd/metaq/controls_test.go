@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
@@ -368,14 +369,22 @@ func consumeDirectly(c *cell) {
 func showRates(c *cell) {
 	const someRate = ` (0\.\d*[1-9]|[1-9])[\d.,]*/s`
 	c.start()
-	sent := 0
-	underLoad := func(path string) func() string {
-		return func() string {
-			sent++
-			c.send(fmt.Sprint("more", sent))
-			return c.page(path)
+	// A rate is that of the last sample, so the load must not wait for a slow page.
+	done := make(chan struct{})
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer close(done)
+	load.Go(func() {
+		for sent := 0; ; sent++ {
+			select {
+			case <-done:
+				return
+			case <-time.After(200 * time.Millisecond):
+				c.send(fmt.Sprint("more", sent))
+			}
 		}
-	}
+	})
+	underLoad := func(path string) func() string { return func() string { return c.page(path) } }
 	c.untilShown("Messages out"+someRate, underLoad("topics/NAME"))
 	c.untilShown("(Messages out|1-minute mean)"+someRate, underLoad("groups/NAME"))
 	if c.kind == broadcastKind {
@@ -384,7 +393,6 @@ func showRates(c *cell) {
 		c.untilShown("(Acknowledged|1-minute mean)"+someRate, underLoad("groups/NAME"))
 	}
 	c.until(func() error {
-		underLoad("groups/NAME")()
 		if c.group().Rate == 0 {
 			return errors.New("the API gives the group no rate")
 		}
