@@ -44,7 +44,7 @@ func TestBalancers(t *testing.T) {
 			admin, allowed, stranger := newClient("admin", adminKeys), newClient("allowed", appKeys), newClient("stranger", appKeys)
 			admin.metaq("topic", "create", "orders", "--queues", "1")
 			admin.mount("/plain_acl.yml", "accounts: [{accessKey: app, secretKey: the-second-secret}]", 0o644)
-			admin.metaq("access", "import", "/plain_acl.yml")
+			admin.metaq("access", "import", "/plain_acl.yml", "--allow-plain-secrets")
 			admin.metaq("access", "rule", "set", "app", "Topic:orders", "--actions", "pub", "--from", allowed.host.address)
 
 			send := []string{"message", "send", "--topic", "orders", "--body", "hello", "--count", "3"}

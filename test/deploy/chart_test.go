@@ -175,7 +175,7 @@ func TestAnUpgradeFromTheLastChartHasAWayBack(t *testing.T) {
 		// The charts before 1.0.0 have not kept the key of their authority.
 		output(t, "kubectl", "delete", "secret", set+"-authority")
 		trusted := r.secret(set + "-tls")
-		r.upgrade("--set", "service.hosts={mq.example.com},image.tag=")
+		r.upgrade("--set", "service.hosts={mq.example.com},image.tag=,tls.allowPlainSecrets=false")
 		require.Equal(t, trusted, r.secret(set+"-tls"))
 		require.Contains(t, string(output(t, "helm", "get", "notes", "orders")), "the certificate lacks mq.example.com,")
 		output(t, "kubectl", "delete", "secret", set+"-tls")
