@@ -178,6 +178,7 @@ func TestCommandsWithTheClusterSecretAreAudited(t *testing.T) {
 		_, err := o.Remove(t.Context(), gone.addr, false)
 		return unless(err == nil || strings.Contains(err.Error(), "is no member"), err)
 	})
+	all = slices.DeleteFunc(slices.Clone(all), func(m *member) bool { return m == gone }) // it closes its data, which has the trail
 	require.Contains(t, strings.Join(noted("remove"), "\n"), gone.addr+` "begun: `)
 	require.Equal(t, 1, strings.Count(strings.Join(noted("remove"), "\n"), "is removed"))
 }

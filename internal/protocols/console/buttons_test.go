@@ -158,7 +158,7 @@ func (p *presser) fill(page answer, form string) url.Values {
 func (p *presser) changeCount() string {
 	var changes struct{ Items []struct{ ID string } }
 	var own struct{ Messages int }
-	p.root.api(http.MethodGet, "/audit?limit=1", "", &changes)
+	p.root.api(http.MethodGet, "/audit?limit=1&class=changes", "", &changes)                       // showing a sent message is audited too
 	_ = json.Unmarshal([]byte(p.root.do(http.MethodGet, "/api/v1/topics/own", "", "").html), &own) // the topic is deleted at the end
 	return fmt.Sprint(changes, own)
 }
