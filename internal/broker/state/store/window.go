@@ -45,22 +45,36 @@ func (w *Window) entry(off message.QueueOffset) (queue.Entry, error) {
 	return e[0], err
 }
 
-// StoreTime is when the message at an offset was stored, in ms; of one that the log has lost, it is that of the next one.
+// StoreTime is when the message at an offset was stored, in ms. Of one that the log has lost, or that retention has deleted since the window
+// was taken, it is that of the next one.
 func (w *Window) StoreTime(off message.QueueOffset) (int64, error) {
 	for {
 		e, err := w.entry(off)
 		if errors.Is(err, errNoEntry) && (w.Queue.Sparse() || w.Queue.Archived() || off >= w.High) {
 			return w.s.Now(), nil // the next one that comes
 		}
-		if err != nil {
+		indexed := err == nil
+		if indexed {
+			var r message.Record
+			if r, err = w.s.Record(e); err == nil {
+				return r.StoreTime, nil
+			}
+		}
+		switch low := w.presentLow(); {
+		case low > off:
+			off = low
+		case indexed && (errors.Is(err, commitlog.ErrDropped) || errors.Is(err, commitlog.ErrDamaged)):
+			off = e.Offset + 1
+		default:
 			return 0, err
 		}
-		r, err := w.s.Record(e)
-		if !errors.Is(err, commitlog.ErrDamaged) {
-			return r.StoreTime, err
-		}
-		off = e.Offset + 1
 	}
+}
+
+func (w *Window) presentLow() message.QueueOffset {
+	w.s.Shard.RLock()
+	defer w.s.Shard.RUnlock()
+	return w.Queue.Min()
 }
 
 // SearchOffset finds a queue's first offset that was stored at or after a time, or
