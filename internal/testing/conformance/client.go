@@ -236,7 +236,7 @@ func (c *client) begin(group, topic string, queue int32) offset {
 	return offset{int64(at), err}
 }
 
-// awaitCommitted is for a commit that counts only in part, whose answer does not wait for the log.
+// awaitCommitted is for a commit whose answer does not wait for the log: one in a pull, or one that counts only in part.
 func (c *client) awaitCommitted(group, topic string, queue int32, want int64) {
 	eventually(c.t, func() bool { return c.committed(group, topic, queue) == offset{at: want} }, "the offset of "+group)
 }
