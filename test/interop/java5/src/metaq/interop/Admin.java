@@ -98,7 +98,9 @@ final class Admin {
         Sending.sendAll(place.producer, topic, "m", 5);
         String changed = run(rig, "updateTopic", "-b", place.address, "-t", topic, "-r", "7", "-w", "6", "-p", "6");
         Check.contains(changed, "create topic to " + place.address + " success.", "readQueueNums=7", "writeQueueNums=6");
-        rig.awaitQueues(place.producer, topic, 6);
+        // the topic has messages and no group, so its keys move in two steps of shard-drain-time
+        rig.until(Rig.SOON.plusSeconds(2 * 40), "a route with 6 queues",
+            () -> place.producer.fetchPublishMessageQueues(topic).size() == 6);
         rig.until(Rig.SOON, "the changed numbers in the route", () -> {
             String route = run(rig, "topicRoute", "-t", topic).replaceAll("\\s+", "");
             return route.contains("\"readQueueNums\":7") && route.contains("\"writeQueueNums\":6");
